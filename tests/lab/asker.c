@@ -43,6 +43,8 @@
 #define OUR_PORT     40404
 #define FRAME        256
 
+#define UNBUFFERED_US 10000
+
 struct machine {
         const char *name;
         uint8_t mac[ETH_ALEN];
@@ -318,6 +320,9 @@ int main(int argc, char **argv)
                 *equals = '\0';
                 m->name = argv[i];
         }
+        /* At a low rate, the lines would stay in the buffer for seconds. */
+        if (atoll(argv[2]) >= UNBUFFERED_US)
+                setlinebuf(stdout);
         take_own(argv[1]);
         int fd = open_wire(argv[1]);
         take_port();

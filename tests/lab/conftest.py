@@ -39,8 +39,7 @@ def cluster_maker(request, lab, kind):
         return made[-1]
 
     yield make
-    for c in made:
-        c.check_end()
+    lab.final_checks += [c.check_end for c in made if not c.guard]  # A guarded cluster has added itself.
 
 
 @pytest.fixture

@@ -189,11 +189,12 @@ class DatabaseStorm(Storm):
         self.random = random.Random(seed)
         self.lab, self.engine, self.bound, self.say = lab, engine, bound, say
         self.cluster = self.make_cluster(nodes)
+        self.cluster.guard.accept_blocked()
         self.address, self.faults, self.writer = self.cluster.address, [], None
         self.program, self.copies = ALL_ENGINES[engine].program, min(nodes, ALL_ENGINES[engine].copies)
 
     def make_cluster(self, nodes):
-        return make_cluster(self.lab, self.engine, nodes, disk="700M", watch=False)  # an address may be held behind a shut gate
+        return make_cluster(self.lab, self.engine, nodes, disk="700M")
 
     def start(self):
         self.cluster.start(timeout=120)

@@ -70,7 +70,7 @@ def make_cluster(lab):
             create_database(machine)
         machine.run("sync", "-f", "/mnt", "/var/log")
     witness = Witness(lab)
-    c = Cluster(lab, NAMES, timing={"dead": "2s"}, arbiter=witness.arbiter(), service=None, watch=False,
+    c = Cluster(lab, NAMES, timing={"dead": "2s"}, arbiter=witness.arbiter(), service=None,
                 groups=[group_text(GROUP, NAMES, lab.floating(), failback="manual", first="mariadb main { data = /mnt/data }")])
     for node in c.nodes.values():
         node.machine.add_disk(node.state_dir + "-data", mib=32)  # haven-data's own state
@@ -115,6 +115,7 @@ class MariaDBStorm(DatabaseStorm):
         self.random = random.Random(seed)
         self.lab, self.engine, self.bound, self.say = lab, "mariadb", 120, say
         self.cluster = make_cluster(lab)
+        self.cluster.guard.accept_blocked()
         self.address, self.faults, self.writer = self.cluster.address, [], None
         self.program, self.copies = "mariadbd", 2
         self.sales, self.journal = None, None

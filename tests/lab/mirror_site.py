@@ -34,7 +34,7 @@ class Site:
 
     def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW, programs=None):
         self.names = list(names)
-        self.c = cluster(names, service=None, watch=False, arbiter="ping" if len(names) == 2 else "none",
+        self.c = cluster(names, service=None, arbiter="ping" if len(names) == 2 else "none",
                          groups=[GROUP % (", ".join(names), settings, resources)])
         for i, machine in enumerate(self.c.machines()):
             if fs:

@@ -43,7 +43,7 @@ def make_cluster(lab, nodes=2, settings="", options=None, contents=mysql_servers
         machine.run("sync", "-f", "/mnt", "/var/log")
     witness = Witness(lab) if nodes == 2 else None
     resource = "mysql main { data = %s  programs = %s  start-timeout = 3m  %s }" % (DATA, mysql_servers.PROGRAMS, settings)
-    c = Cluster(lab, names, timing=timing, arbiter=witness.arbiter() if witness else "none", service=None, watch=False,
+    c = Cluster(lab, names, timing=timing, arbiter=witness.arbiter() if witness else "none", service=None,
                 groups=[group_text(GROUP, names, lab.floating(), failback="manual", first=resource)])
     for node in c.nodes.values():
         node.machine.add_disk(node.state_dir + "-data", mib=32)  # haven-data's own state
@@ -101,6 +101,7 @@ class MySQLStorm(DatabaseStorm):
         self.random = random.Random(seed)
         self.lab, self.engine, self.bound, self.say = lab, "mysql", PATIENCE, say
         self.cluster = make_cluster(lab, nodes)
+        self.cluster.guard.accept_blocked()
         self.address, self.faults, self.writer = self.cluster.address, [], None
         self.program, self.copies = "mysqld", 2
 

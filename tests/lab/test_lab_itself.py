@@ -10,6 +10,7 @@ import pytest
 
 from lab import Asker, Guard, Lab, Prober, Watcher, clock, now, start_echo, sweep, wait_for
 from lab.daemons import DaemonFailed
+from lab.haven import group_text
 from lab.seed import choose_seed
 from lab.tools import ROOT, run, tool
 
@@ -92,6 +93,31 @@ def test_the_guard_fails_on_a_second_holder_and_takes_an_allowance(pair):
         guard.check()
     guard.allow(60, "this test made it so")
     guard.check()
+
+
+def test_the_guard_accepts_a_second_holder_only_while_it_is_silent(pair):
+    a, b, _, watcher = pair
+    guard = Guard(watcher)
+    guard.add(ADDRESS)
+    guard.accept_blocked()
+    wait_for(lambda: not a.pids("arping"), 10, "alpha has announced the address")
+    a.run("sysctl", "-w", "net.ipv4.conf.all.arp_ignore=8")
+    b.run("ip", "addr", "add", ADDRESS + "/24", "dev", "front")
+    guard.askers[ADDRESS].wait_answer("beta", ("arp",), after=now() + 1)  # longer than a busy computer is forgiven
+    guard.check()
+    a.run("sysctl", "-w", "net.ipv4.conf.all.arp_ignore=0")
+    for name in "alpha", "beta":
+        guard.askers[ADDRESS].wait_answer(name, ("arp",), after=now())
+    with pytest.raises(AssertionError, match="two holders"):
+        guard.check()
+
+
+def test_a_move_that_fails_is_not_repeated(lab, cluster):
+    service = """process app { command = "/bin/sh -c 'hostname | grep -q alpha && exec sleep 1000'"  ready-after = 3s }"""
+    c = cluster(groups=[group_text("web", ["alpha", "beta"], lab.floating(), "on-failure = move", first=service)], service=None)
+    c.start()
+    with pytest.raises(AssertionError, match="the move of web to beta failed"):
+        c.move_when_fit("web", "beta")
 
 
 def test_the_guard_fails_if_a_node_that_must_be_blocked_answers(pair):

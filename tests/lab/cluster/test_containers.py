@@ -71,7 +71,7 @@ def user_namespace(*command):
 
 def start_single(cluster, wrap, *resources, wait=True, extra=""):
     """Starts a cluster of one node, with a virtual IP after `resources`."""
-    c = cluster(nodes=1, arbiter="none", service=None, watch=False, extra=extra,
+    c = cluster(nodes=1, arbiter="none", service=None, extra=extra,
                 groups=[group_text("web", ["alpha"], "10.77.0.111", first="\n".join(resources))])
     c["alpha"].wrap = wrap
     c.start(wait=wait)
@@ -235,7 +235,7 @@ def test_without_cap_net_admin_the_virtual_ip_names_it(cluster):
 
 
 def test_without_cap_net_bind_service_the_link_names_it(cluster):
-    c = cluster(arbiter="none", service=None, watch=False)
+    c = cluster(arbiter="none", service=None)
     c["alpha"].wrap = container(HAVEN - {"net_bind_service"})
     c.start(wait=False)
     wait_log(c["alpha"], "error", "port 694", "--cap-add NET_BIND_SERVICE")
@@ -301,7 +301,7 @@ def start_mirror(lab, cluster, capabilities, wait):
     site = os.path.join(lab.directory, "site")
     os.mkdir(site)
     group = "group web {\n nodes = {alpha, beta}\n mirror %s/www { }\n}\n" % site
-    c = cluster(arbiter="none", service=None, watch=False, groups=[group])
+    c = cluster(arbiter="none", service=None, groups=[group])
     for node in c.nodes.values():
         node.machine.run("sh", "-ec", 'mount -t tmpfs none "$0"; mkdir "$0/www"; touch "$0/www/first"', site)
         node.wrap = container(capabilities)

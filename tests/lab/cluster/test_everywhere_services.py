@@ -22,7 +22,7 @@ def eligibility(c, group, name):
 
 
 def test_a_check_on_all_nodes_ranks_them_for_its_own_group_only(lab, cluster):
-    c = cluster(groups=[checked_group("proxy", lab.floating()), checked_group("dns", "10.77.0.112")], watch=False)
+    c = cluster(groups=[checked_group("proxy", lab.floating()), checked_group("dns", "10.77.0.112")])
     for name in NODES:
         for service in ("proxy", "dns"):
             set_working(c, name, service, True)
@@ -43,7 +43,7 @@ def test_a_check_on_all_nodes_ranks_them_for_its_own_group_only(lab, cluster):
 
 
 def test_a_reload_starts_and_ends_the_check_on_a_standby(lab, cluster):
-    c = cluster(groups=[group_text("web", NODES, lab.floating(), "check file { path = /run/web }")], watch=False)
+    c = cluster(groups=[group_text("web", NODES, lab.floating(), "check file { path = /run/web }")])
     set_working(c, "alpha", "web", True)
     c.start()
     c.wait_group("web", "alpha")
@@ -70,7 +70,7 @@ esac
         script proxy { command = %s  start-timeout = 10m  status-interval = 1s }
     }
     """ % script
-    c = cluster(groups=[proxy, group_text("web", NODES, lab.floating(), "with = proxy")], watch=False)
+    c = cluster(groups=[proxy, group_text("web", NODES, lab.floating(), "with = proxy")])
     c.start()
     c.wait_group("web", "alpha")
     epoch = c["alpha"].status()["groups"][1]["epoch"]
@@ -94,7 +94,7 @@ def test_a_failure_record_does_not_keep_the_address_from_the_only_working_node(l
     checks = """check file { name = proxy  path = /run/proxy  everywhere = yes }
                 check file { name = app  path = /run/app }
                 on-failure = move"""
-    c = cluster(groups=[group_text("web", NODES, lab.floating(), checks)], watch=False)
+    c = cluster(groups=[group_text("web", NODES, lab.floating(), checks)])
     for name in NODES:
         for service in ("proxy", "app"):
             set_working(c, name, service, True)

@@ -180,7 +180,8 @@ def judge(store):
 def test_a_store_that_checks_tokens_never_has_two_holders(cluster, programs, tmp_path):
     """LOCK_FAULTS=200 plays as many."""
     commands, libraries = programs
-    c = cluster(nodes=3, arbiter="none", watch=False)
+    c = cluster(nodes=3, arbiter="none")
+    c.guard.accept_blocked()
     c.start()
     store = tmp_path / "store"
     store.write_text("")

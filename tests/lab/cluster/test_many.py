@@ -119,7 +119,7 @@ def full_group(i, nodes):
 def test_a_node_lets_go_of_hundreds_of_addresses_by_itself(cluster):
     """That takes longer than the 20 ms in which its supervisor waits for the core to begin. A busy machine may be late itself."""
     nodes = ["alpha", "beta", "gamma"]
-    c = cluster(nodes=nodes, service=None, arbiter="none", watch=False, groups=[full_group(i, nodes) for i in range(50)])
+    c = cluster(nodes=nodes, service=None, arbiter="none", groups=[full_group(i, nodes) for i in range(50)])
     c.start(timeout=120)
     for _ in range(3):
         core = c["alpha"].pid("core")

@@ -66,3 +66,5 @@ def pytest_addoption(parser):
 def lab(request):
     with Lab(keep=request.config.getoption("--keep"), memory=request.node.get_closest_marker("memory") is not None) as made:
         yield made
+        for check in made.final_checks:
+            check()

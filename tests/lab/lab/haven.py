@@ -237,6 +237,7 @@ class Cluster:
         if watch:
             self.watcher = Watcher(lab)
             self.guard = Guard(self.watcher)
+            lab.final_checks.append(self.check_end)
             for address in re.findall(r"^\s*address\s+([0-9a-fA-F.:]+)/", self.text, re.MULTILINE):
                 self.guard.add(address)
         for name in names:
@@ -357,8 +358,13 @@ class Cluster:
                           for g in s["groups"]), "group %s %s on %s" % (group, state, node or "any node"), names, timeout)
 
     def move_when_fit(self, group, to):
-        """A copy has the data a moment before it has told the leader so; until then a move to it is refused."""
-        wait_for(lambda: self.haven("move", group, to, check=False).returncode == 0, 180, lambda: self.haven("explain", group).stdout, 0.2)
+        """A copy has the data a moment before it has told the leader so; until then a move to it is refused. A move that was accepted
+        prints its progress, and must succeed."""
+        def moved():
+            done = self.haven("move", group, to, check=False)
+            assert done.returncode == 0 or not done.stdout, "the move of %s to %s failed:\n%s%s" % (group, to, done.stdout, done.stderr)
+            return done.returncode == 0
+        wait_for(moved, 180, lambda: self.haven("explain", group).stdout, 0.2)
 
     @staticmethod
     def wait_quiet(prober, seconds, timeout=30):

@@ -67,6 +67,7 @@ class Lab:
         self.clients = []
         self.outages = {}  # (machine, network) -> [[from, until or None]]: no traffic passes at all
         self.stopping = []  # called before the machines go: watcher, prober
+        self.final_checks = []  # called by the fixture after the test
         self.before_plug = []  # called before a machine is reached again: who watches it catches up
         self.holds = itertools.cycle([True, False])
         self.late = Late(self)

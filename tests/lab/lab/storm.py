@@ -117,6 +117,7 @@ class Storm:
         address = lab.floating()
         names = ["alpha", "beta", "gamma"]
         self.cluster = self.make_cluster(names, address, **named)
+        self.cluster.guard.accept_blocked()
         self.cluster.text = self.cluster.text.replace("arbiter none\n", "")
         for name in names:
             self.cluster.configure(name, self.cluster.text)
@@ -124,7 +125,7 @@ class Storm:
 
     def make_cluster(self, names, address, **named):
         named.setdefault("groups", [group_text("register", names, address, first=register_text(self.lab))])
-        return Cluster(self.lab, nodes=3, arbiter="none", service=None, watch=False, **named)
+        return Cluster(self.lab, nodes=3, arbiter="none", service=None, **named)
 
     def start(self):
         self.cluster.start()
@@ -293,7 +294,7 @@ class OrdinaryDays(Storm):
     def make_cluster(self, names, address, **named):
         body = 'restart = "3 in 1m"\nforgive = 20s'
         first = "\n".join("service %s { }" % unit for unit in self.UNITS) + "\n" + register_text(self.lab)
-        return Servers(self.lab, nodes=3, units={unit: SLEEP for unit in self.UNITS}, var="64M", arbiter="none", watch=False,
+        return Servers(self.lab, nodes=3, units={unit: SLEEP for unit in self.UNITS}, var="64M", arbiter="none",
                        groups=[group_text("register", names, address, body=body, first=first)], **named)
 
     def forgive(self):

@@ -5,9 +5,11 @@ refresh (the same address again) changes nothing. A node holds an address effect
 network reaches it: a power cut or a pulled cable ends a tenure, for the world, at that instant."""
 import collections
 import contextlib
+import itertools
 import subprocess
 import threading
 
+from .ask import Asker
 from .clock import now, wait_for
 from .tools import tool
 
@@ -179,6 +181,7 @@ class Guard:
         self.start = now()
         self.allowed, self.why = 0.0, ""
         self.blocked = []
+        self.askers = {}  # by address
 
     def add(self, address):
         self.addresses.add(address)
@@ -192,7 +195,23 @@ class Guard:
         have the address beside one other node, provided that `asker` gets no answer from it."""
         self.blocked.append((address, node, asker, start, end))
 
+    def accept_blocked(self):
+        """For tests that pause nodes or kill haven at any time. From now on, every node is asked for the guarded IPv4 addresses. A node may
+        keep an address beside its successor, but must not answer once the successor has answered."""
+        machine = self.watcher.lab.add_machine("guard", 249, [self.watcher.net])
+        self.askers = {address: Asker(machine, address, "2001:db8::1", self.watcher.net, interval=0.05, name="asker-" + address)
+                       for address in self.addresses if ":" not in address}
+
+    @staticmethod
+    def answered_in_succession(asker, overlap):
+        """Only ARP replies count, because a packet that was sent in time can wait in the kernel for seconds."""
+        assert asker.process.alive() and asker.claims(), "the guard's asker does not work"
+        nodes = [claim.node for claim in asker.claims() if claim.kind == "arp" and overlap.start <= claim.at <= overlap.end]
+        return len(list(itertools.groupby(nodes))) == len(set(nodes))
+
     def is_blocked(self, address, overlap):
+        if address in self.askers:
+            return self.answered_in_succession(self.askers[address], overlap)
         return len(overlap.holders) == 2 and any(
             blocked == address and node in overlap.holders and start <= overlap.start and overlap.end <= end and
             not any(claim.node == node and overlap.start <= claim.at <= overlap.end for claim in asker.claims())

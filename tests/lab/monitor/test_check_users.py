@@ -56,7 +56,7 @@ def privileged_helpers(c, node):
 
 
 def test_checks_run_as_their_users_and_a_missing_user_is_a_problem(cluster):
-    c = cluster(timing=CALM, service=None, watch=False)
+    c = cluster(timing=CALM, service=None)
     prepare(c)
     plain = c.text.replace("group web {", "group web {\n%s\n" % check("plain", ""))
     checks = "\n%s\n%s\n" % (check("secret", "root", "/mnt/private"), check("named", "app:daemon"))
@@ -87,7 +87,7 @@ def test_checks_run_as_their_users_and_a_missing_user_is_a_problem(cluster):
 
 
 def test_an_imported_script_runs_as_root_and_a_route_of_the_node_survives(lab, cluster):
-    c = cluster(service=None, watch=False)
+    c = cluster(service=None)
     prepare(c)
     files = []
     for name, priority in (("alpha", 150), ("beta", 100)):
@@ -108,7 +108,7 @@ def test_an_imported_script_runs_as_root_and_a_route_of_the_node_survives(lab, c
 
 
 def test_a_node_check_with_a_timeout_above_its_interval_never_overlaps(cluster):
-    c = cluster(timing=CALM, service=None, watch=False)
+    c = cluster(timing=CALM, service=None)
     prepare(c)
     for machine in c.machines():
         machine.run("sh", "-c", "cat >/mnt/probe", input="#!/bin/sh\nexec >>/mnt/seen/slow\necho begin; sleep 0.5; echo end\n"

@@ -227,7 +227,7 @@ def test_health_checks_are_answered_while_havend_hangs_or_restarts(cluster):
 
 
 def test_only_a_current_replica_with_a_quorum_is_offered_for_reading(lab):
-    c = databases_haven.make_cluster(lab, "postgresql", 3, timing=CALM, extra="web { }\n", watch=False)
+    c = databases_haven.make_cluster(lab, "postgresql", 3, timing=CALM, extra="web { }\n")
     let_others_in(c)
     c.start(timeout=120)
     primary = c.machine(c.owner("shop"))

@@ -235,7 +235,7 @@ def test_the_firewall_lets_the_cluster_work_and_drops_a_stranger(cluster, prober
 
 def test_two_clusters_on_one_wire_leave_each_other_alone(lab, cluster):
     one = cluster(arbiter="none")
-    two = Cluster(lab, ["gamma", "delta"], timing=CALM, arbiter="none", watch=False,
+    two = Cluster(lab, ["gamma", "delta"], timing=CALM, arbiter="none",
                   groups=[group_text("mail", ["gamma", "delta"], "10.77.0.112")])
     two.key_path += ".two"
     two.text = two.text.replace(one.key_path, two.key_path)

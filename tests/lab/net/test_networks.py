@@ -38,7 +38,7 @@ def check(c, name):
 
 
 def test_each_node_uses_its_own_name_for_an_interface(cluster):
-    c = cluster(watch=False, arbiter="none", timing=NO_DEATH, links={"beta": 'interfaces = {"front=ens18"}'},
+    c = cluster(arbiter="none", timing=NO_DEATH, links={"beta": 'interfaces = {"front=ens18"}'},
                 groups=[group("address %s/29 { device = front }" % FAR, "check interface { device = front }")])
     beta = c.machine("beta")
     rename_front(beta, "ens18")
@@ -57,7 +57,7 @@ def test_each_node_uses_its_own_name_for_an_interface(cluster):
 
 
 def test_a_host_address_outside_the_subnets_follows_the_default_route(cluster):
-    c = cluster(watch=False, arbiter="none", groups=[group("address %s/32 { }" % FAR)])
+    c = cluster(arbiter="none", groups=[group("address %s/32 { }" % FAR)])
     beta = c.machine("beta")
     rename_front(beta, "ens18")  # which also removes the default route
     c.start()
@@ -71,7 +71,7 @@ def test_a_host_address_outside_the_subnets_follows_the_default_route(cluster):
 
 
 def test_check_warns_about_a_subnet_that_no_interface_is_in(cluster):
-    c = cluster(watch=False, arbiter="none", groups=[group("address %s/29 { }" % FAR)])
+    c = cluster(arbiter="none", groups=[group("address %s/29 { }" % FAR)])
     run(haven_program(), "keygen", c.key_path)
     assert "no interface is in the subnet of this address" in check(c, "alpha")
 
@@ -196,7 +196,7 @@ signal.pause()
 
 
 def test_an_address_on_infiniband_is_reported(cluster):
-    c = cluster(arbiter="none", service=None, watch=False, groups=[group("address 10.88.0.111/24 { device = ib0 }")])
+    c = cluster(arbiter="none", service=None, groups=[group("address 10.88.0.111/24 { device = ib0 }")])
     for machine in c.machines():
         machine.serve("ib0", "/usr/bin/python3", "-c", INFINIBAND)
     c.start()

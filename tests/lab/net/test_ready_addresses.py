@@ -186,7 +186,7 @@ def test_notify_is_repeated_after_a_split(lab, cluster):
             f.seek(0)
             return f.read().split()
 
-    c = started(cluster, group('notify = "%s"' % program, "address 192.0.2.10/32 { device = lo }"), watch=False)
+    c = started(cluster, group('notify = "%s"' % program, "address 192.0.2.10/32 { device = lo }"))
     wait_for(lambda: masters()[-1:] == ["alpha"], 10, "alpha is notified")
     lab.cut_pair(*c.machines())
     wait_for(lambda: masters()[-1] == "beta", 20, "beta is notified")

@@ -62,7 +62,7 @@ def test_many_groups_on_a_path_without_fragments(lab, cluster):
     """The replicated state does not fit through, so no group starts. The problem says why."""
     lab.nft("add rule bridge lab lossy ip frag-off & 0x3fff != 0 drop\n")
     groups = [group_text("g%d" % i, ["alpha", "beta"], lab.floating(10 + i)) for i in range(40)]
-    c = cluster(watch=False, service=None, groups=groups, timing=CALM)
+    c = cluster(service=None, groups=groups, timing=CALM)
     c.start(wait=False)
     for link in "link 1", "link 2":
         wait_problem(c, "link-drops-large-packets", object=link)

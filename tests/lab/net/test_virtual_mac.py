@@ -36,7 +36,7 @@ while True:
 
 def started(cluster, timing=None):
     require_packet_filters()
-    c = cluster(arbiter="none", groups=[GROUP], timing=timing or CALM, watch=False)
+    c = cluster(arbiter="none", groups=[GROUP], timing=timing or CALM)
     for machine in c.machines():
         machine.run("sysctl", "-w", "net.ipv4.conf.all.rp_filter=1")
     c.start(wait=False)
@@ -108,6 +108,7 @@ def test_a_hung_node_neither_sends_nor_receives_with_the_mac_address(lab, cluste
         return answered
 
     assert alpha_sends() and wait_for(alpha_receives, 30, "alpha answers while it has its lease")
+    c.guard.allow(60, "the hung node keeps the addresses, and this test shows that the node is silent")
     alpha.kill(list(c["alpha"].processes()), signal.SIGSTOP)
     if killed:
         c["alpha"].kill_all()
@@ -147,7 +148,7 @@ def test_restarts_and_a_deleted_interface(lab, cluster):
 
 
 def test_a_node_without_the_lease_filter_is_not_eligible(cluster):
-    c = cluster(arbiter="none", groups=[GROUP], watch=False)
+    c = cluster(arbiter="none", groups=[GROUP])
     c["alpha"].wrap = ["setpriv", "--bounding-set=-bpf,-sys_admin", "--inh-caps=-bpf,-sys_admin"]
     c.start(wait=False)
     wait_for(lambda: "requires the eBPF packet filter" in c["alpha"].haven("status", check=False).stdout, 60, "alpha gives the reason")

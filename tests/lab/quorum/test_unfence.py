@@ -90,8 +90,9 @@ def shared(lab, cluster, storage):
         service = "script data { command = %s }\nexclusive = data" % storage.path("service")
         fence = 'fence san { agent = %s  node = {%s}  option = {"devices=/dev/shared", "sg_persist_path=%s"}  unfence = %s }\n' % (
             storage.path("fence_scsi"), ", ".join(names), storage.path("sg_persist"), unfence)
-        c = cluster(nodes=3, arbiter="none", service=None, watch=False, extra=fence,
+        c = cluster(nodes=3, arbiter="none", service=None, extra=fence,
                     groups=[group_text("web", names[:2], lab.floating(), first=service)])
+        c.guard.accept_blocked()
         for name in names:
             namespace = c.machine(name).run("readlink", "/proc/self/ns/net").stdout
             write(storage.path("name." + "".join(filter(str.isdigit, namespace))), name + "\n")

@@ -115,7 +115,7 @@ def test_who_may_look_looks_and_who_may_order_is_on_record(cluster):
 
 def test_an_application_that_falls_silent_is_started_anew(cluster):
     """Its process is there, and would answer: it is what it says itself that counts."""
-    c = cluster(nodes=1, arbiter="none", watch=False)
+    c = cluster(nodes=1, arbiter="none")
     app, alive, starts = (os.path.join(c.lab.directory, name) for name in ("app", "alive", "starts"))
     with open(app, "w", encoding="ascii") as f:
         f.write("#!/bin/sh\necho >>%s\nfor i in 1 2 3 4 5 6 7 8 9 10; do touch %s; sleep 0.1; done\nexec sleep 1000\n" % (starts, alive))

@@ -118,7 +118,7 @@ done 2>&1"""
 class Shop:
     def __init__(self, lab, servers, groups):
         witness = Witness(lab)
-        self.c = c = servers(units=UNITS, prepare=PREPARE, groups=[groups], timing=NO_DEATH, arbiter=witness.arbiter(), watch=False)
+        self.c = c = servers(units=UNITS, prepare=PREPARE, groups=[groups], timing=NO_DEATH, arbiter=witness.arbiter())
         run(haven_program(), "keygen", c.key_path)
         witness.serve("lab", c.key_path)
         witness.start()

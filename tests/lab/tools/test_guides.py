@@ -41,7 +41,7 @@ def start_haproxy_pair(lab, servers, groups):
         pytest.skip("haproxy is not installed")
     with open("/lib/systemd/system/haproxy.service", encoding="utf-8") as file:
         unit = re.sub(r"(?m)^BindReadOnlyPaths=.*\n", "", file.read())  # The lab has no /dev/log.
-    c = servers(NODES, units={"haproxy": unit}, arbiter="ping", watch=False,
+    c = servers(NODES, units={"haproxy": unit}, arbiter="ping",
                 groups=[groups.replace("10.0.0.", lab.floating().rpartition(".")[0] + ".")])
     for name, server in c.server.items():
         server.write("etc/haproxy/haproxy.cfg", HAPROXY % (examples("haproxy")[0], name))

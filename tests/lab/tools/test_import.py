@@ -246,7 +246,7 @@ primitive power stonith:fence_lab params pcmk_host_list=alpha,beta
 
 
 def test_a_fenced_pair_of_pacemaker_has_one_owner_after_a_partition(lab, cluster):
-    c, switch = cluster(watch=False, service=None), Switch(lab)
+    c, switch = cluster(service=None), Switch(lab)
     paths = [os.path.join(lab.directory, name) for name in ("show.crm", "corosync.conf")]
     for path, text in zip(paths, (FENCED_CRM % c.address, COROSYNC % tuple(m.address["front"] for m in c.machines()))):
         with open(path, "w", encoding="utf-8") as f:
@@ -264,7 +264,7 @@ def test_a_fenced_pair_of_pacemaker_has_one_owner_after_a_partition(lab, cluster
 
 def test_haven_ldirectord_stops_its_daemon_while_the_file_is_invalid(cluster):
     """The lab has no IPVS, so a sleeping process with ldirectord's name takes the daemon's place."""
-    machine = cluster(watch=False, service=None).machine("alpha")
+    machine = cluster(service=None).machine("alpha")
     program = os.path.abspath(os.path.join(os.environ["HAVEN_BUILD"], "bin/haven-ldirectord"))
     script = """echo colour=blue >/run/www.cf; (exec -a ldirectord sleep 60) & daemon=$!; echo $daemon >/run/ldirectord.www.cf.pid
         until grep -q ^ldirectord /proc/$daemon/cmdline; do sleep 0.1; done

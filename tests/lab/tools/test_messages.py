@@ -58,7 +58,7 @@ def test_a_service_that_does_not_start(cluster, lab):
     with open(script, "w", encoding="ascii") as file:
         file.write("#!/bin/sh\nexit 78\n")
     os.chmod(script, 0o755)
-    c = cluster(arbiter="none", timing=CALM, watch=False,
+    c = cluster(arbiter="none", timing=CALM,
                 groups=[group_text("mail", ["alpha", "beta"], lab.floating(), first="process mailer { command = %s }" % script)])
     c.start(wait=False)
     group = c.wait_status(lambda s: s["groups"][0]["code"] == "marked-failed", "the group to fail on both nodes",
@@ -87,7 +87,8 @@ def test_a_failed_stop_is_reported_on_every_node(cluster, lab):
 
 
 def test_a_node_with_another_key(cluster):
-    c = cluster(arbiter="none", timing=CALM, watch=False)  # with a weak arbiter, both nodes run the group
+    c = cluster(arbiter="none", timing=CALM)
+    c.guard.allow(300, "without an arbiter, nodes with different keys both run the group")
     c.start()
     c["beta"].stop()
     other = c.key_path + ".beta"

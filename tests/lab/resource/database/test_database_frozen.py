@@ -26,7 +26,7 @@ def frozen(machine, place):
 def test_a_primary_whose_file_system_is_frozen_fails_over(request, lab, engine, monkeypatch):
     kind = ENGINES[engine]
     monkeypatch.setattr(kind, "resource", kind.resource.replace("}", "hang-timeout = 12s }"))
-    p = Pair(request, lab, engine, disk="700M", watch=False)
+    p = Pair(request, lab, engine, disk="700M")
     p.c.haven("standby", "beta")
     with frozen(p.c.machine("alpha"), kind.places["lib"]):
         assert wait_problem(p.c, HUNG, node="alpha")["severity"] == "service-down"

@@ -58,7 +58,7 @@ class Database:
         if databases_haven.missing(engine):
             pytest.skip(databases_haven.missing(engine))
         self.lab, self.engine = lab, engine
-        self.c = databases_haven.make_cluster(lab, engine, settings=settings, watch=False)
+        self.c = databases_haven.make_cluster(lab, engine, settings=settings)
         request.node.haven_clusters = [self.c]
         with open(self.c.config_path("alpha"), encoding="utf-8") as f:
             self.c.reconfigure(f.read().replace("main { data", "main { %s  data" % words))

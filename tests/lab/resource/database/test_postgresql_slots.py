@@ -36,7 +36,7 @@ class Publisher:
         if "sync_replication_slots" in settings and int(re.search(r"\d+", run(POSTGRESQL + "/postgres", "--version"))[0]) < 17:
             pytest.skip("failover slots need PostgreSQL 17 or later")
         self.lab = lab
-        self.c = databases_haven.make_cluster(lab, "postgresql", nodes, settings=settings, watch=False)
+        self.c = databases_haven.make_cluster(lab, "postgresql", nodes, settings=settings)
         request.node.haven_clusters = [self.c]
         with open(self.c.config_path("alpha"), encoding="utf-8") as f:
             self.c.reconfigure(f.read().replace("main { data", "main { %s  data" % words).replace("= manual", "= " + failback))

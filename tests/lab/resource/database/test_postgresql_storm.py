@@ -60,7 +60,7 @@ class PostgreSQLStorm(DatabaseStorm):
         for name in names:
             self.lab.machines[name].run("sync", "-f", HOME)
         witness = Witness(self.lab) if nodes == 2 else None
-        c = Cluster(self.lab, names, arbiter=witness.arbiter() if witness else "none", service=None, watch=False,
+        c = Cluster(self.lab, names, arbiter=witness.arbiter() if witness else "none", service=None,
                     groups=[group_text(GROUP, names, self.lab.floating(), failback="manual", first=kind.resource)])
         if witness:
             run(haven_program(), "keygen", c.key_path)

@@ -30,7 +30,7 @@ class Database:
         if databases_haven.missing(engine):
             pytest.skip(databases_haven.missing(engine))
         self.lab, self.engine = lab, engine
-        self.c = databases_haven.make_cluster(lab, engine, 3, timing=CALM, extra=extra, watch=False)
+        self.c = databases_haven.make_cluster(lab, engine, 3, timing=CALM, extra=extra)
         request.node.haven_clusters = [self.c]
         self.plain = self.c.text
         self.configure(settings)
