@@ -8,6 +8,7 @@ import pytest
 from lab import wait_for
 from lab.haven import CALM
 from lab.health import wait_cleared, wait_problem
+from lab.seed import ROUNDS
 from lab.tools import build
 
 from test_ocf import AGENTS, told
@@ -221,9 +222,9 @@ def start_redis(start, settings=""):
 
 
 @needs_redis
-def test_ten_crashes_of_a_redis_primary_never_empty_the_replica(start):
+def test_crashes_of_a_redis_primary_never_empty_the_replica(start):
     c, primary, replica = start_redis(start)
-    for count in range(100, 1100, 100):
+    for count in range(100, 100 * ROUNDS + 1, 100):
         fill(c[primary], 1, count)
         wait_for(lambda: redis(c[replica], "dbsize") == str(count), 60, "the replica has the keys")
         c[primary].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
@@ -377,9 +378,9 @@ def check_switchovers(c, kind, agent, read, operations):
 
 
 @needs_redis
-def test_ten_switchovers_of_redis_lose_nothing(start):
+def test_switchovers_of_redis_lose_nothing(start):
     c, _, _ = start_redis(start)
-    check_switchovers(c, "redis", "it", read_keys, [move] * 10)
+    check_switchovers(c, "redis", "it", read_keys, [move] * ROUNDS)
 
 
 @needs_redis

@@ -5,6 +5,7 @@ import subprocess
 from lab import wait_for
 from lab.haven import haven_program
 from lab.health import wait_problem
+from lab.seed import ROUNDS
 from lab.tools import run
 
 from agents import PG_BIN
@@ -41,20 +42,20 @@ def read_rows(node):
     return node.sh(PSQL + "'select n from t'").stdout
 
 
-def test_ten_switchovers_of_pgsql_lose_nothing(lab, start):  # noqa: F811
+def test_switchovers_of_pgsql_lose_nothing(lab, start):  # noqa: F811
     def unlock_and_move(c, source):
         """The agent restarts a former primary only after an administrator has removed its lock file."""
         c[source].sh("rm /var/pg-notes/PGSQL.lock")
         move(c, source)
 
     c = start_postgresql(lab, start, PGSQL.replace("rep_mode = sync", "rep_mode = async  xlog_check_count = 1"))
-    check_switchovers(c, "postgresql", "pg", read_rows, [unlock_and_move] * 10)
+    check_switchovers(c, "postgresql", "pg", read_rows, [unlock_and_move] * ROUNDS)
 
 
 @needs_paf
-def test_ten_switchovers_of_pgsqlms_lose_nothing(lab, start):  # noqa: F811
+def test_switchovers_of_pgsqlms_lose_nothing(lab, start):  # noqa: F811
     c = start_postgresql(lab, start, PAF, PAF_SETUP)
-    check_switchovers(c, "postgresql", "pg", read_rows, [move] * 10)
+    check_switchovers(c, "postgresql", "pg", read_rows, [move] * ROUNDS)
 
 
 @needs_paf
