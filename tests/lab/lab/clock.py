@@ -10,7 +10,7 @@ PAUSE = 0.02
 RESTS = 4  # times as long as a look took: most looks start programs, and who waits leaves the processor to others
 REST_MOST = 0.5
 LEAST = 60  # seconds that everybody waits who does not say `exactly`: patience costs nothing where all is well
-OVERDUE = []  # (seconds without the CPU delay, limit, where) of the waits that exceeded their limit; fixtures.py fails their test
+OVERDUE = []  # (seconds, CPU delay in them, limit, where) of the waits that lasted beyond their limit; fixtures.py judges them
 METERS = []  # the Late of each lab that exists
 
 
@@ -61,8 +61,7 @@ def wait_for(condition, timeout, what, pause=PAUSE, exactly=False):
         if value:
             if unmet_at > start + timeout:
                 delay = max((late.measured(start, unmet_at) for late in METERS), default=held_up() - before) + own_delay() - own_before
-                if unmet_at - start - delay > timeout:
-                    OVERDUE.append((unmet_at - start - delay, timeout, caller()))
+                OVERDUE.append((unmet_at - start, delay, timeout, caller()))
             return value
         unmet_at = began
         if failure:

@@ -28,7 +28,7 @@ class Cost:
         terminalreporter.write_line("processor: %.1f s" % self.so_far())
         for cost, name in sorted(self.tests, reverse=True)[:5]:
             terminalreporter.write_line("  %6.1f s %s" % (cost, name))
-        for spent, meant, where in clock.OVERDUE:
+        for spent, _, meant, where in clock.OVERDUE:
             terminalreporter.write_line("waited %.1f s, and not %g s, at %s" % (spent, meant, where))
         for test, number in seed.USED:
             terminalreporter.write_line("seed: HAVEN_SEED=%d %s" % (number, test))
@@ -45,7 +45,8 @@ class Limits:
 
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_call(self):
-        overruns = ["%s took %.1f s, limit %g s" % (where, spent, limit) for spent, limit, where in clock.OVERDUE[self.earlier:]]
+        overruns = ["%s took %.1f s, limit %g s" % (where, spent - delay, limit)
+                    for spent, delay, limit, where in clock.OVERDUE[self.earlier:] if spent - delay > limit]
         assert not overruns, "waits exceeded their limits, not counting the CPU delay: " + "; ".join(overruns)
 
 
