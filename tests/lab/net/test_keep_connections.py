@@ -42,7 +42,8 @@ class Site:
         groups = ["group proxy { nodes = {%s}  everywhere = yes  %s }\n" % (names, process)] * everywhere
         groups.append("group web {\nnodes = {%s}\nfailback = manual\nkeep-connections = %s\n%s\naddress %s/%d { device = front }\n}\n" % (
             names, time, "with = proxy" if everywhere else process, self.address, prefix))
-        self.c = cluster(nodes=nodes, arbiter="ping" if nodes == 2 else "none", groups=groups, service=None)
+        # The former node keeps the address for its connections, so the asker takes the place of the guard.
+        self.c = cluster(nodes=nodes, arbiter="ping" if nodes == 2 else "none", groups=groups, service=None, watch=False)
         self.client = lab.add_client()
         self.asker = Asker(self.client, ADDRESSES[4][0], ADDRESSES[6][0], interval=0.05)
         for machine in self.c.machines():
