@@ -44,7 +44,8 @@ def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine, variab
         assert (epochs(c), site.server(primary)) == before, "the primary was neither moved nor restarted"
         rows = site.check()
 
-        c.power_cut(primary.name)
+        with c.lab.replication_held(primary.machine):
+            c.power_cut(primary.name)
         site.writer.main.wait_commit(timeout=60)
         assert site.check() > rows > 0
     except BaseException:

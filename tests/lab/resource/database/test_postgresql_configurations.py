@@ -450,7 +450,8 @@ def go_through(site, c):
     writer.wait_commit(timeout=WAIT)
     site.verify(beta, alpha)
 
-    c.power_cut("beta")
+    with site.lab.replication_held(beta):
+        c.power_cut("beta")
     c.wait_group(GROUP, "alpha", timeout=WAIT)
     writer.wait_commit(timeout=WAIT)
     c.power_on("beta", start=False)
