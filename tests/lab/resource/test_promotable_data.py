@@ -333,11 +333,13 @@ def test_printed_remedy_promotes_a_redis_replica_that_misses_the_last_write(star
 
 
 @needs_redis
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
-def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start):
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
+def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start, variable):
+    if variable not in os.environ:
+        pytest.skip(variable + " does not name the build of an earlier release")
     earlier = ("[ $(hostname) != beta ] || printf '[Service]\\nExecStart=\\nExecStart=%s/bin/havend -f -c /etc/haven/haven.conf\\n' "
                ">/etc/systemd/system/havend.service.d/earlier.conf; systemctl daemon-reload")
-    c = start(GROUP % REDIS, REDIS_SETUP + earlier % os.path.abspath(os.environ["HAVEN_EARLIER_BUILD"]))
+    c = start(GROUP % REDIS, REDIS_SETUP + earlier % os.path.abspath(os.environ[variable]))
 
     def wait_copied(name):
         wait_for(lambda: "master_link_status:up" in redis(c[name], "info replication") and redis(c[name], "dbsize") == "100", 60, name)

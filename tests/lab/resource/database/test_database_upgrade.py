@@ -7,7 +7,7 @@ import pytest
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
 from test_upgrade import epochs, install, programs, release, restart
 
-RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}  # where each build has its programs
+RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_4F085434_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}  # where each build has its programs
 pytestmark = pytest.mark.memory
 
 

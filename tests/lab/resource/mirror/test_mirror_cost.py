@@ -155,9 +155,11 @@ def test_a_new_file_passes_a_touch(cluster):
     assert film.st_mtime_ns == os.stat(s.c.machine("alpha").path(WWW + "/film")).st_mtime_ns
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
-def test_commits_and_overwrites_beside_the_previous_release(cluster):
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")})
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
+def test_commits_and_overwrites_beside_the_previous_release(cluster, variable):
+    if variable not in os.environ:
+        pytest.skip(variable + " does not name the build of an earlier release")
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ[variable], "bin/havend")})
     s.sh("alpha", create_database("shop.db", "WAL") + "head -c 31M /dev/urandom >image")
     s.wait_alike("alpha")
     for primary, replica in [("alpha", "beta"), ("beta", "alpha")]:

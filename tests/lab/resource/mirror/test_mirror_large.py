@@ -57,9 +57,11 @@ def test_large_files_during_a_rolling_upgrade(cluster):
         overwrite_parts(s, primary, primary)
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
-def test_uploads_and_switchovers_beside_the_previous_release(cluster):
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")})
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
+def test_uploads_and_switchovers_beside_the_previous_release(cluster, variable):
+    if variable not in os.environ:
+        pytest.skip(variable + " does not name the build of an earlier release")
+    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ[variable], "bin/havend")})
     for number, (primary, replica) in enumerate([("alpha", "beta"), ("beta", "alpha"), ("alpha", "beta")]):
         if number:
             s.c.move_when_fit("site", primary)

@@ -11,9 +11,9 @@ from lab.haven import haven_program
 
 from mirror_site import PATIENCE, WWW, Site
 
-EARLIER = os.path.join(os.environ.get("HAVEN_EARLIER_BUILD", ""), "bin/havend")
-needs_earlier = pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ,
-                                   reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+EARLIER = os.path.join(os.environ.get("HAVEN_4F085434_BUILD", ""), "bin/havend")
+needs_earlier = pytest.mark.skipif("HAVEN_4F085434_BUILD" not in os.environ,
+                                   reason="HAVEN_4F085434_BUILD does not name the build of that release")
 CONF = "/mnt/conf"
 # Adds a synced file twenty times a second, as a service of the group, and lists each in a file that all nodes share.
 WRITER = """

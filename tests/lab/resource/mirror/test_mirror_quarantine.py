@@ -83,10 +83,10 @@ def test_restore_refuses_a_quarantine_that_another_user_can_write(cluster):
     assert "page" not in s.files("alpha")
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.skipif("HAVEN_4F085434_BUILD" not in os.environ, reason="HAVEN_4F085434_BUILD does not name the build of that release")
 @pytest.mark.parametrize("earlier", ["alpha", "beta"])
 def test_deleted_files_are_restored_beside_an_earlier_release(cluster, earlier):
-    s = Site(cluster, programs={earlier: os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")})
+    s = Site(cluster, programs={earlier: os.path.join(os.environ["HAVEN_4F085434_BUILD"], "bin/havend")})
     s.mirror("alpha", "wait")
     s.sh("alpha", "rm index.html")
     s.mirror("alpha", "wait")
