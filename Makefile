@@ -2,8 +2,9 @@
 BUILD ?= build
 FUZZ_SECONDS ?= 60
 MINUTES ?= 60
+SIM_LTO ?= true
 
-all: $(BUILD)/build.ninja ## Build the programs in build/bin
+all: configure-release ## Build the programs in build/bin
 	ninja -C $(BUILD)
 
 # Debian's loader and pkg-config search this directory. Without dpkg-dev, Meson would choose lib64.
@@ -12,9 +13,22 @@ LIBDIR = $(addprefix --libdir=lib/,$(shell test -e /etc/debian_version && gcc -p
 $(BUILD)/build.ninja:
 	meson setup $(BUILD) -Dtests=false $(LIBDIR)
 
-# Adds the tests to the build directory, and turns warnings into errors.
-with-tests: deps-test $(BUILD)/build.ninja
-	meson configure $(BUILD) -Dtests=true -Dwerror=true
+# $(call configure,DIRECTORY,OPTIONS). The file test-options saves reconfiguring a directory that has these options.
+configure = if [ ! -e $1/build.ninja ]; then meson setup $1 $2; \
+	elif [ "$$(cat $1/test-options 2>/dev/null)" != "$2" ]; then ninja -C $1 build.ninja && meson configure $1 $2; fi && \
+	echo "$2" >$1/test-options && ninja -C $1 build.ninja
+
+# The tests use a build that compiles in half the time, and in which warnings are errors.
+configure-tests:
+	@$(call configure,$(BUILD),-Dtests=true -Dwerror=true -Doptimization=g -Ddebug=false -Dsim-lto=$(SIM_LTO) $(LIBDIR))
+
+# Undoes configure-tests.
+configure-release: $(BUILD)/build.ninja
+	@if [ -e $(BUILD)/test-options ]; then \
+		meson configure $(BUILD) -Dtests=false -Dwerror=false -Doptimization=2 -Ddebug=true && rm $(BUILD)/test-options; fi
+
+with-tests: deps-check
+	$(MAKE) configure-tests
 	ninja -C $(BUILD)
 
 # The network is not used if no package is missing.
@@ -24,48 +38,64 @@ deps: ## Install the missing build dependencies with apt; without apt, list them
 deps-demo: ## Also install the packages for the demo
 	packaging/install-dependencies build run demo
 
+deps-check: ## Also install the packages for 'make check'
+	packaging/install-dependencies build check
+
+deps-lint:
+	packaging/install-dependencies build check lint
+
 deps-test: ## Also install the packages for 'make test'
 	packaging/install-dependencies build run demo test
 
 deps-test-full: ## Also install the packages for 'make test-full'
 	packaging/install-dependencies build run demo test full
 
+check: deps-check ## Run the unit tests and the simulator, without root and without servers
+	tests/all --check
+
 test: deps-test ## Run linters, unit tests, simulator, sanitizers and a failover of each feature (as root)
 	tests/all
 
-test-full: deps-test-full ## Run all tests, including random faults, virtual machines and other architectures
+test-full: deps-test-full ## Run all tests that have no result for the present source (as root)
 	tests/all --full
 
-test-unit: with-tests ## Run the unit tests and the simulator
-	tests/reachable meson test -C $(BUILD) --no-suite lab
+test-status: ## List the cases of 'make test-full' that have failed or must still run
+	@tests/all --full --status
 
-test-lab: with-tests ## Run the lab tests with real servers (as root)
-	tests/reachable meson test -C $(BUILD) --suite lab --no-suite quick --verbose
+test-platforms: deps-test-full ## Test the last commit on fresh Debian roots and other architectures (as root)
+	tests/all --platforms
+
+test-unit: with-tests ## Run the unit tests and all seeds of the simulator
+	tests/reachable meson test -C $(BUILD)
+
+test-lab: deps-test-full ## Run only the lab and guest tests of 'make test-full' (as root)
+	tests/all --full lab guest
 
 nightly: with-tests ## Simulate random faults until Ctrl-C, then print a summary
 	$(BUILD)/sim/haven-sim --forever --arbiter all --jobs $$(nproc)
 
-explore: with-tests ## Run random clusters under random faults for MINUTES (as root)
+explore: deps-test with-tests ## Run random clusters under random faults for MINUTES, then the storms with random seeds (as root)
 	HAVEN_BUILD=$(BUILD) tests/reachable tests/lab/explore/run --minutes $(MINUTES)
+	for suite in lab guest; do HAVEN_BUILD=$(BUILD) HAVEN_SEED=random tests/$$suite/run \
+		$$(grep -rl --include='test_*.py' --exclude-dir=explore choose_seed tests/$$suite) || exit; done
 
 # Also requires libdbi-perl, libdbd-mysql-perl, libdbd-pg-perl and libnet-inet6glue-perl.
 ldirectord-record: deps-test ## Record again how Debian's ldirectord interprets the test files
 	tests/guest/ldirectord/record
 
-rules: deps-test ## Remove each safety rule in turn, and show which test detects the removal
+rules: deps-check ## Remove each safety rule in turn, and show which test detects the removal
 	tests/rules/run
 
 # The linters read their compiler flags from the clang build.
 CLANG_OPTIONS = -Dwerror=true -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=0 -Dc_args=-gline-tables-only \
 	-Dc_link_args=-fuse-ld=lld
 
-$(BUILD)/clang/build.ninja:
-	CC=clang meson setup $(BUILD)/clang $(CLANG_OPTIONS)
+# Meson adds ccache by itself only to the default compiler.
+configure-clang:
+	@export CC="$$(command -v ccache >/dev/null && echo ccache) clang"; $(call configure,$(BUILD)/clang,$(CLANG_OPTIONS))
 
-clang-options:
-	@echo $(CLANG_OPTIONS)
-
-clang: deps-test $(BUILD)/clang/build.ninja ## Build with clang, sanitizers and fuzzers
+clang: deps-lint ## Build with clang, sanitizers and fuzzers
+	$(MAKE) configure-clang
 	ninja -C $(BUILD)/clang
 
 fuzz: clang ## Run each fuzzer for FUZZ_SECONDS
@@ -94,12 +124,12 @@ demo-down: ## Remove the demo cluster
 	HAVEN_BUILD=$(BUILD) demo/run down
 
 # Warnings do not stop an installation, even in a build directory that `make test` has configured.
-install: deps $(BUILD)/build.ninja ## Install below DESTDIR and PREFIX (default: /usr/local)
+install: deps configure-release ## Install below DESTDIR and PREFIX (default: /usr/local)
 	meson configure $(BUILD) -Dtests=false -Dwerror=false $(if $(PREFIX),--prefix=$(PREFIX))
 	ninja -C $(BUILD)
 	meson install -C $(BUILD) --no-rebuild
 
-uninstall: $(BUILD)/build.ninja ## Remove the installed files, but keep the configuration, key and state
+uninstall: configure-release ## Remove the installed files, but keep the configuration, key and state
 	packaging/uninstall $(BUILD)
 
 deb: deps ## Build Debian packages in build/deb
@@ -121,4 +151,5 @@ help: ## List the targets
 	@awk -F ':.* ## ' '/^[a-z-]+:.* ## / {printf "  %-18s %s\n", $$1, $$2}' Makefile
 
 .PHONY: all with-tests deps deps-demo deps-test deps-test-full ldirectord-record nightly explore rules test test-full test-unit test-lab \
-	clang clang-options fuzz lint demo demo-up demo-down install uninstall deb docs settings-index reference help
+	configure-tests configure-release configure-clang deps-check deps-lint check test-status test-platforms \
+	clang fuzz lint demo demo-up demo-down install uninstall deb docs settings-index reference help

@@ -11,6 +11,8 @@ hardening = ['-D_GNU_SOURCE', '-fstack-protector-strong', '-fstack-clash-protect
 if get_option('b_sanitize') != 'none'
   # Fortified calls would hide errors from the sanitizers.
   hardening += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=0']
+  # By default, UBSan prints its report and lets the program succeed.
+  add_project_arguments('-fno-sanitize-recover=all', language: 'c')
 elif cc.get_define('_FORTIFY_SOURCE', args: get_option('c_args') + '-O2') == '' and get_option('optimization') != '0'
   # Ubuntu's compiler and distributions' packaging flags choose a level themselves
   hardening += '-D_FORTIFY_SOURCE=2'
@@ -53,6 +55,7 @@ inc = include_directories('src')
 fs = import('fs')
 # With sanitizers and without optimization, tests of large files and large clusters would take minutes.
 optimize_sanitized = get_option('b_sanitize') != 'none' and get_option('optimization') == '0' ? ['-O1'] : []
+sanitizer_hooks = get_option('b_sanitize') != 'none' and get_option('tests') ? files('tests/lab/sanitizer.c') : []
 
 subdir('src')
 subdir('bin')
@@ -65,8 +68,5 @@ if get_option('tests')
   subdir('sim')
   subdir('tests/unit')
   subdir('tests/fuzz')
-  subdir('tests/guest')
-  subdir('tests/fresh')
-  subdir('tests')
   subdir('bench')
 endif

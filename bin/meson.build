@@ -3,13 +3,14 @@
 installed = {'include_directories': inc, 'install': true, 'install_dir': libexecdir}
 
 foreach name, arguments : commands
-  set_variable(name.underscorify(), executable(name, kwargs: installed + {'install_dir': get_option('sbindir')} + arguments))
+  set_variable(name.underscorify(),
+               executable(name, sanitizer_hooks, kwargs: installed + {'install_dir': get_option('sbindir')} + arguments))
 endforeach
 
 # helper_lib makes a helper refuse to work for another release of haven.
 haven_look_sql = []
 foreach name, arguments : helpers
-  helper = executable(name, kwargs: installed + {'link_whole': helper_lib} + arguments)
+  helper = executable(name, sanitizer_hooks, kwargs: installed + {'link_whole': helper_lib} + arguments)
   set_variable(name.underscorify(), helper)
   haven_look_sql += name.startswith('haven-look-') ? [helper] : []
 endforeach

@@ -20,7 +20,8 @@ plain = get_option('b_sanitize') == 'none'
 # The simulated clocks are doubles. They must round identically on all architectures, or a timer repeatedly fires early.
 rounding = ['-ffp-contract=off'] + (host_machine.cpu_family() == 'x86' ? ['-msse2', '-mfpmath=sse'] : [])
 if plain
-  fast = cc.get_id() == 'gcc' ? ['-O3', '-g1', '-flto=auto', '-fno-stack-protector', '-fno-stack-clash-protection'] : ['-O2']
+  fast = cc.get_id() == 'gcc' and get_option('sim-lto') ? ['-O3', '-g1', '-flto=auto'] : ['-O2']
+  fast += cc.get_supported_arguments('-fno-stack-protector', '-fno-stack-clash-protection')
   haven_sim = executable('haven-sim', sim_sources, cluster_sources, base_sources, disk_format_sources,
                          include_directories: inc, dependencies: sodium, c_args: fast + rounding, link_args: fast + rounding)
 else

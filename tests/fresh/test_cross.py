@@ -6,7 +6,7 @@ import pytest
 from lab.tools import ROOT, build, run
 from root import CLONE, make_root, typed
 
-TOOLS = ["ccache", "clang", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "iproute2", "iputils-arping",
+TOOLS = ["ccache", "clang", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "git", "iproute2", "iputils-arping",
          "iputils-ping", "m4", "make", "mkdocs", "nftables", "openssl", "procps", "rsync", "scdoc"]
 ARCHITECTURES = {"arm64": ["gcc-aarch64-linux-gnu", "qemu-user"], "i386": ["gcc-i686-linux-gnu"]}
 
@@ -60,7 +60,7 @@ def test_the_unit_tests_and_the_simulator_pass(lab, architecture):
     left_out += ["dependencies"]  # looks for the libraries of a native build
     if wrap and sh(wrap + "true", check=False).returncode != 0:
         pytest.skip("this kernel has no binfmt_misc in user namespaces")
-    unit = "meson test -C /build --no-rebuild --no-suite lab --no-suite sim "
+    unit = "meson test -C /build --no-rebuild --no-suite sim "
     names = [line.split()[-1] for line in sh(unit + "--list").stdout.splitlines()]
     assert set(left_out) < set(names)
     print(sh(wrap + unit + "-t 20 --print-errorlogs " + " ".join(name for name in names if name not in left_out)).stdout[-300:])

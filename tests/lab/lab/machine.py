@@ -135,6 +135,7 @@ class Machine:
             raise RuntimeError("%s does not boot" % self.name)
         self.init_pid = int(line)
         self.boots += 1
+        self.lab.sanitizer_reports.watch(self)
         if self.lossy_disks:
             self.run("sh", "-ec", "echo %s >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id" % uuid.uuid4())
         for disk in self.lossy_disks:

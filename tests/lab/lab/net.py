@@ -24,6 +24,7 @@ from .clock import now
 from .late import Late
 from .machine import Machine
 from .rtnl import Rtnl
+from .sanitizer import Reports
 from .tools import run
 
 # Seconds. After a whole second, haven may continue without the replica, and then rightly refuses to promote it.
@@ -71,6 +72,7 @@ class Lab:
         self.before_plug = []  # called before a machine is reached again: who watches it catches up
         self.holds = itertools.cycle([True, False])
         self.late = Late(self)
+        self.sanitizer_reports = Reports()
         self.room = self.prefix + "switch"
         run("ip", "netns", "add", self.room)
         self.rtnl = Rtnl("/run/netns/" + self.room)
@@ -285,6 +287,7 @@ class Lab:
         sweep.netns_remove(self.room)
         if not self.keep:
             sweep.directory_remove(self.directory)
+        self.sanitizer_reports.check()
 
     def __enter__(self):
         return self

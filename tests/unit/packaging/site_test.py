@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[3]
+pytestmark = pytest.mark.skipif(not shutil.which("mkdocs"), reason="mkdocs is not installed")
 
 
 def make_site(root, site):

@@ -1,0 +1,179 @@
+"""Finds the cases of a run. Meson lists the unit tests and the simulator's, and pytest those of the lab."""
+import collections
+import dataclasses
+import functools
+import json
+import os
+import subprocess
+import tempfile
+
+from . import builds
+from .builds import CLANG, PLAIN
+from .jobs import COMPUTING, TIMING, WAITING, Job
+from .keys import digest
+from .results import EXIT_SKIPPED, read_list
+from .scheduler import CORES
+
+DATABASE = "lab/resource/database/"
+NEWER = [DATABASE + "test_data_postgresql.py", DATABASE + "test_copies.py::test_a_power_cut_loses_no_acknowledged_row",
+         DATABASE + "test_postgresql_slots.py",
+         DATABASE + "test_database_roles.py::test_an_error_that_follows_the_primary_does_not_move_it_back_and_forth",
+         "lab/monitor/test_kinds.py::test_a_real_server[postgresql]", "lab/monitor/test_kinds.py::test_a_real_server[redis]"]
+# The first two test the lab itself. The others link libhaven into programs that have no sanitizer runtime.
+NOT_SANITIZED = ["lab/test_lab_itself.py", "lab/explore/test_explore.py::test_a_broken_setup_is_reported",
+                 "lab/tools/test_applications.py::test_programs_built_outside_of_the_tree_follow_their_group",
+                 "lab/tools/test_applications.py::test_the_library_keeps_what_programs_were_linked_with"]
+INSTALLATION = ["fresh/test_install.py", "fresh/test_package.py", "fresh/test_frozen_unit.py"]
+WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
+PLUGIN = ["-p", "runner.plugin"]
+BATCH_SECONDS, UNKNOWN_SECONDS = 300, 35
+URGENCY = ["failed", "new", "outdated", "passed"]
+
+
+def matches(name, selection):
+    """Whether the selection names the case, or its function, file, directory or variant."""
+    return any(name == start or (name.startswith(start) and name[len(start)] in "/:[") for start in selection)
+
+
+def lab_environment():
+    return {"HAVEN_BUILD": os.path.abspath(PLAIN), "PYTHONPATH": os.path.abspath("tests")}
+
+
+@functools.cache
+def collect(suite):
+    """Maps the cases below tests/SUITE to whether they measure time. Returns None if this machine cannot run the suite."""
+    with tempfile.NamedTemporaryFile() as listing:
+        done = subprocess.run(["tests/%s/run" % suite, *PLUGIN, "--collect-only", "--list-to=" + listing.name, "tests/" + suite],
+                              env=os.environ | lab_environment(), capture_output=True, text=True, check=False)
+        if done.returncode == EXIT_SKIPPED:
+            return None
+        cases = json.loads(listing.read() or "{}")
+    if not cases:
+        raise LookupError("pytest finds no test in tests/%s:\n%s" % (suite, done.stdout + done.stderr))
+    return {suite + "/" + case: is_timing for case, is_timing in cases.items()}
+
+
+class Plan:
+    """`jobs` has all cases of the mode, and `builds` the jobs that they may need."""
+
+    def __init__(self, mode, keys):
+        self.keys, self.is_full, self.jobs, self.builds = keys, mode == "full", [], []
+        {"check": self.add_check, "quick": self.add_quick, "full": self.add_full, "platforms": self.add_platforms}[mode]()
+
+    def add_check(self):
+        self.add_meson(PLAIN, lambda suites: "full" not in suites)
+
+    def add_quick(self):
+        self.add_pytest("", read_list("tests/quick.txt"))
+        self.add_meson(CLANG, lambda suites: not suites & {"full", "costly"})
+        self.add_meson(PLAIN, lambda suites: "full" not in suites and suites & {"sim", "costly"})
+        self.add_linters("--changed")
+
+    def add_full(self):
+        self.builds.append(builds.ninja("build-clang-lab", CLANG, builds.programs(CLANG)))
+        self.add_pytest("", ["guest", "lab"], MOVING="1", HAVEN_MARIADB_PLUGINS=os.path.abspath("build/mariadb/plugin"))
+        self.add_pytest("newer/", NEWER, HAVEN_SERVERS=os.path.abspath("build/newer/bin"))
+        self.add_pytest("mysql-8.0/", [DATABASE + "test_mysql.py"], HAVEN_MYSQL="8.0")
+        quick = [name for name in read_list("tests/quick.txt") if name.startswith("lab/")]
+        self.add_pytest("sanitized/", [*quick, "lab/explore"], NOT_SANITIZED, ("build-clang-lab",),
+                        HAVEN_BUILD=os.path.abspath(CLANG))
+        self.add_meson(PLAIN, lambda suites: True)
+        self.add_meson(CLANG, lambda suites: True)
+        self.add_linters()
+
+    def add_platforms(self):
+        cross = "fresh/test_cross.py"
+        self.add_pytest("debian-12/", [*INSTALLATION, "fresh/test_ansible.py"], HAVEN_DEBIAN="bookworm")
+        self.add_pytest("debian-13/", INSTALLATION, HAVEN_DEBIAN="trixie")
+        self.add_pytest("cross/", [cross], HAVEN_DEBIAN="trixie")
+        self.add_pytest("", ["fresh"], [*INSTALLATION, "fresh/test_ansible.py", cross])
+
+    def add_linters(self, *options):
+        self.builds.append(builds.ninja("build-fuzzers", CLANG, builds.targets(CLANG, below=("tests/fuzz/",))))
+        generated = [name for name in builds.targets(CLANG, below=("src/",)) if name.endswith((".c", ".h", ".inc"))]
+        self.builds.append(builds.ninja("build-generated", CLANG, generated))
+        key = self.keys.of_tree()
+        self.jobs += [
+            Job("format", ["tests/format"], keys={"format": key}),
+            Job("lint", ["tests/lint", CLANG, *options], keys={"lint": key}, needs=("build-generated",), weight=CORES),
+            # The fuzzers run for a fixed time, so they would try few inputs at idle priority.
+            Job("fuzz", ["tests/fuzz/run", CLANG, os.environ.get("FUZZ_SECONDS", "2"), "1"], WAITING, {"fuzz": self.keys.of_unit_tests()},
+                needs=("build-fuzzers",), weight=4)]
+
+    def add_meson(self, build, is_wanted):
+        variant, builder = ("sanitized/", "build-clang-") if build == CLANG else ("", "build-")
+        tests = {"unit": [], "sim": []}
+        for test in builds.introspect(build, "tests"):
+            suites = {suite.partition(":")[2] for suite in test["suite"]}
+            if not is_wanted(suites):
+                continue
+            part = "sim" if "sim" in suites else "unit"
+            tests[part].append(test)
+            name = "%s%s/%s" % (variant, part, test["name"].removeprefix("sim-"))
+            self.jobs.append(Job(
+                name, [os.path.abspath("tests/reachable"), *test["cmd"]],
+                COMPUTING if part == "sim" else WAITING if test["is_parallel"] else TIMING,
+                {name: self.keys.of_simulator() if part == "sim" else self.keys.of_unit_tests()}, needs=(builder + part,),
+                env={"MALLOC_PERTURB_": "165", "PYTEST_ADDOPTS": "-rfEs", **test["env"]}, cwd=test["workdir"] or build,
+                timeout=10 * test["timeout"]))
+        self.builds += [builds.ninja(builder + part, build, builds.targets(build, tests[part])) for part in tests]
+
+    def add_pytest(self, variant, selection, excluded=(), needs=(), **env):
+        for suite in dict.fromkeys(name.partition("/")[0] for name in selection):
+            cases = collect(suite)
+            if cases is None:
+                self.jobs.append(Job(variant + suite, ["tests/%s/run" % suite]))  # reports the reason for the skip
+                continue
+            groups = collections.defaultdict(dict)
+            for start in (name for name in selection if matches(name, [suite])):
+                # An entry that names no case becomes one, which fails.
+                for case in [case for case in cases if matches(case, [start])] or [start]:
+                    if not matches(case, excluded):
+                        # The fresh roots share expensive fixtures between files.
+                        path = suite if suite == "fresh" else case.partition("::")[0]
+                        # In two guests on a busy machine, the shell scripts of heartbeat miss their deadlines.
+                        is_timing = cases.get(case) or (self.is_full and path == "guest/test_moving.py")
+                        groups[path, TIMING if is_timing else WAITING][variant + case] = self.key(case, env)
+            for (path, kind), keys in groups.items():
+                job = Job(variant + path, ["tests/%s/run" % suite, *PLUGIN, "tests/" + path], kind, keys, needs, lab_environment() | env,
+                          timeout=4 * 3600 if suite == "fresh" else 3000, prefix=variant + suite + "/", is_guest=suite == "guest",
+                          weight=next((weight for start, weight in WEIGHTS.items() if matches(path, [start])), 1))
+                self.jobs.append(job)
+                if self.is_full:
+                    self.add_releases(job, "tests/" + path)
+
+    def key(self, case, env):
+        if case.startswith("fresh/"):  # these tests clone the last commit
+            return digest(self.keys.of_tree(), subprocess.getoutput("git rev-parse HEAD^{tree}"))
+        return digest(self.keys.of_lab_case("tests/" + case), sorted(env))
+
+    def add_releases(self, job, path):
+        """Tests skip themselves without the variable of a release, so only the files that name one wait for its build."""
+        texts = [self.keys.texts[file] for file in self.keys.imports(path) if file == path or "/test_" not in file]
+        for variable in builds.RELEASES:
+            if variable not in os.environ and any(variable in text for text in texts):
+                build, job.env[variable] = builds.release(variable)
+                job.needs += (build.name,)
+                job.keys = {name: digest(key, self.keys.of_file("tests/earlier-release")) for name, key in job.keys.items()}
+                if all(other.name != build.name for other in self.builds):
+                    self.builds.append(build)
+
+
+def arrange(jobs, names, results):
+    """The jobs for the cases `names`, in the order in which they should start. Long files are split into batches."""
+    def seconds(name):
+        return results.latest.get(name, {}).get("seconds") or UNKNOWN_SECONDS
+
+    ranked = []
+    for job in jobs:
+        is_divisible = not job.prefix.endswith("fresh/")
+        batches = collections.defaultdict(lambda: [{}])
+        for name in filter(names.__contains__, job.keys):
+            same = batches[URGENCY.index(results.state(name, job.keys[name])) if is_divisible else 0]
+            if is_divisible and same[-1] and sum(map(seconds, [*same[-1], name])) > BATCH_SECONDS:
+                same.append({})
+            same[-1][name] = job.keys[name]
+        # Few guests run at once, so they begin early. So does a job that has waited for a build.
+        ranked += [((urgency, not job.is_guest, not job.needs, -job.weight * sum(map(seconds, keys))), dataclasses.replace(job, keys=keys))
+                   for urgency, same in batches.items() for keys in same]
+    return [job for _, job in sorted(ranked, key=lambda pair: pair[0])]
