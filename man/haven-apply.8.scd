@@ -55,6 +55,9 @@ Files under _/etc/haven_ that the configuration names, such as scripts and passw
 online nodes that lack them. A file that differs is reported. The cluster key and symbolic links are not copied, and a rollback does not
 affect the copied files.
 
+A missing directory is created with the owner and mode of the original. If the original is private, and the node has that directory with
+another owner or mode, the copied file is made private instead.
+
 *--dry-run*
 	Checks the configuration on all online nodes and prints the changes, but changes nothing.
 

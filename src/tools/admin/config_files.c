@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/source_file.h"
+#include "tools/admin/file_access.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -62,7 +63,6 @@ static bool stage_file(struct staging_paths *p, const json_t *text, mode_t mode,
         struct stat st;
         bool exists = stat(p->path, &st) == 0;
 
-        directory_create_parents(p->staged_path);
         int error = -file_replace(p->staged_path, bytes, strlen(bytes), 0600);
         if (!error && exists && chown(p->staged_path, st.st_uid, st.st_gid) == -1)
                 error = errno;
@@ -80,8 +80,10 @@ bool admin_files_stage(const char *main, const json_t *snapshot, char why[static
         for (size_t i = 0; i < json_array_size(files) && good; i++) {
                 const json_t *file = json_array_get(files, i);
                 build_staging_paths(main, file, STAGED_SUFFIX, &p);
-                good = stage_file(&p, json_object_get(file, "text"), (mode_t)json_get_integer(file, "mode"),
-                                  why);
+                mode_t mask =
+                        file_access_create_parents(p.path, json_object_get(file, "parents")) ? 0777 : 0700;
+                good = stage_file(&p, json_object_get(file, "text"),
+                                  (mode_t)json_get_integer(file, "mode") & mask, why);
         }
         if (good && may_have_includes(snapshot)) {
                 build_staging_paths(main, snapshot_find_file(snapshot, ""), FLATTENED_CONFIG_SUFFIX, &p);

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "tools/admin/config_files.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -86,8 +87,8 @@ static bool overwrites_unrelated_file(const struct daemon_options *o, const stru
                admin_file_differs(snapshot_file_path(o->config, file, path), file);
 }
 
-static void inspect_local_files(const struct daemon_options *o, const json_t *version,
-                                struct local_config_files *local)
+static void read_local_files(const struct daemon_options *o, const json_t *version,
+                             struct local_config_files *local)
 {
         const json_t *files = json_object_get(version_snapshot_to_install(version), "files");
         json_auto_t *marker = version_store_read(o, INSTALLED_MARKER_FILE);
@@ -114,7 +115,34 @@ static void free_local_files(struct local_config_files *local)
         json_decref(local->installed);
 }
 
+/* A read error looks like an edit, so a second reading must confirm one. */
+static void inspect_local_files(const struct daemon_options *o, const json_t *version,
+                                struct local_config_files *local)
+{
+        read_local_files(o, version, local);
+        if (local->origin != ORIGIN_EDITED)
+                return;
+        free_local_files(local);
+        read_local_files(o, version, local);
+}
+
 /* --- checking --- */
+
+/* Checks that this node can read its present copies of the files that the version replaces. */
+static bool can_read_local_files(const struct daemon_options *o, const json_t *version,
+                                 char why[static ADMIN_ERROR_SIZE])
+{
+        const json_t *files = json_object_get(version_snapshot_to_install(version), "files");
+        char path[PATH_MAX], byte;
+
+        for (size_t i = 0; i < json_array_size(files); i++) {
+                ssize_t n =
+                        file_read(snapshot_file_path(o->config, json_array_get(files, i), path), &byte, 1);
+                if (n < 0 && n != -ENOENT && n != -EFBIG)
+                        return admin_fail(why, "cannot read %s: %s", path, strerror((int)-n));
+        }
+        return true;
+}
 
 /* Appends the warnings in the output of `haven check` to `notes`. The warnings are all lines before the one
  * that begins with "PATH is valid: ". */
@@ -167,6 +195,8 @@ json_t *install_check_version(const struct daemon_options *o, const json_t *vers
         struct local_config_files local;
         int error;
 
+        if (!force && !can_read_local_files(o, version, why))
+                return NULL;
         inspect_local_files(o, version, &local);
         if (local.origin == ORIGIN_EDITED && !force)
                 admin_fail(

@@ -3,8 +3,8 @@ if sqlite.found() and zstd.found() and xxhash.found()
   admin_dependencies = [agent, base, cluster, config, director, heartbeat, jansson, libcrypto, monitor, state, sodium, view, zstd]
   admin_lib = static_library(
     'admin', 'admin.c', 'change/apply.c', 'change/edit.c', 'change/named_files.c', 'change/prediction.c', 'change/verification.c',
-    'channel.c', 'config_files.c', 'history.c', 'install.c', 'mask_secrets.c', 'remove_node.c', 'rotate_key.c', 'server.c', 'session.c',
-    'snapshot.c', 'support_report.c', 'sync.c', 'version_store.c', '../../resource/engine/prerequisites_probe.c',
+    'channel.c', 'config_files.c', 'file_access.c', 'history.c', 'install.c', 'mask_secrets.c', 'remove_node.c', 'rotate_key.c',
+    'server.c', 'session.c', 'snapshot.c', 'support_report.c', 'sync.c', 'version_store.c', '../../resource/engine/prerequisites_probe.c',
     '../cli/check/obstacles.c', '../cli/failure_simulation.c', '../cli/probe_once.c', '../cli/service_watch.c',
     c_args: '-DHAVEN_SBINDIR="@0@"'.format(get_option('prefix') / get_option('sbindir')), dependencies: admin_dependencies,
     link_with: mirror_lib, include_directories: inc)

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "config/parser/parser.h"
 #include "config/parser/source_file.h"
+#include "tools/admin/file_access.h"
 #include "tools/admin/remove_node.h"
 
 #include <inttypes.h>
@@ -39,7 +40,9 @@ static ssize_t read_config_files(const char *path, json_t *files)
                 auto_free char *text = config_source_read_file(t.file[i], why);
                 struct stat st;
                 complete &= text && stat(t.file[i], &st) == 0 &&
-                            json_array_append_new(files, json_pack("{s:s, s:i, s:o}", "name", i ? name : "",
+                            json_array_append_new(files, json_pack("{s:s, s:o, s:i, s:o}", "name",
+                                                                   i ? name : "", "parents",
+                                                                   file_access_describe_parents(t.file[i]),
                                                                    "mode", (int)(st.st_mode & 0644), "text",
                                                                    admin_encode_base64(text))) == 0;
                 total += text ? strlen(text) : 0;

@@ -5,7 +5,8 @@
  *
  * "flat" is an equivalent configuration in a single file. Both "flat" and "digest" are "" if the files have
  * errors. The first file is the main file, and has the name "". Other names are absolute, or relative to the
- * main file's directory. TEXT is the result of admin_encode_base64(). */
+ * main file's directory. TEXT is the result of admin_encode_base64(). A file can also have the member
+ * "parents", from file_access_describe_parents(). */
 #pragma once
 
 #include "tools/admin/admin.h"

@@ -88,10 +88,14 @@ def test_force_and_no_wait_keep_a_change_and_a_failed_group_causes_no_rollback(s
     c.wait_status(lambda s: s["groups"][0].get("verification") == "passed", "web is back")
 
 
-def test_named_files_are_copied_but_replaced_only_on_request(site):  # noqa: F811
-    c = site()
+def with_own_etc(c):
     for machine in c.machines():
         machine.run("sh", "-c", "mkdir /run/etc /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work x /etc")
+    return c
+
+
+def test_named_files_are_copied_but_replaced_only_on_request(site):  # noqa: F811
+    c = with_own_etc(site())
     hook, secret = HAVEN_ETC + "/scripts/my hook", HAVEN_ETC + "/secret"
     c.write("alpha", "#!/bin/sh\n# \xff\0\n", hook, 0o750)
     c.write("alpha", "one\n", secret, 0o600)
@@ -112,3 +116,28 @@ def test_named_files_are_copied_but_replaced_only_on_request(site):  # noqa: F81
     assert secret + " differs from the file on alpha" in c.run("alpha", "apply").stdout and c.read("beta", secret) == "one\n"
     c.run("alpha", "apply", "--replace-files", CONFIG)
     assert (c.read("beta", secret), c.read("beta", HAVEN_ETC + "/.secret.before-apply")) == ("two\n", "one\n")
+
+
+def test_files_in_private_directories_stay_private(site):  # noqa: F811
+    """beta lacks the directories `new` and `included`, and has a public directory `old`."""
+    c = with_own_etc(site())
+    scripts, includes = ["new/bin/page", "old/page"], ["included/a.conf", "old/b.conf"]
+    for name in scripts + includes:
+        c.write("alpha", "#!/bin/sh\n# token\n", HAVEN_ETC + "/" + name, 0o755 if name in scripts else 0o644)
+    c.machine("alpha").run("sh", "-ec", "cd /etc/haven; chgrp www-data new; chmod 750 new; chmod 700 old included")
+    c.machine("beta").run("install", "-d", HAVEN_ETC + "/old")
+    text = c.text + 'alert exec { command = "/etc/haven/%s /etc/haven/%s" }\n' % tuple(scripts)
+    output = c.apply("alpha", text + "".join('include("/etc/haven/%s")\n' % name for name in includes)).stdout
+
+    def readable(user):
+        return sorted(c.machine("beta").run("runuser", "-u", user, "--", "env", "-C", HAVEN_ETC, "grep", "-rls", "token",
+                                            check=False).stdout.split())
+    assert (readable("nobody"), readable("www-data"), readable("root")) == ([], ["new/bin/page"], sorted(scripts + includes))
+    assert "only its owner can access /etc/haven/old/page" in output
+
+
+def test_unreadable_file_is_not_taken_for_a_local_edit(site):  # noqa: F811
+    c = site()
+    c.machine("beta").run("mount", "--bind", "/proc/1/mem", CONFIG)
+    refused = c.apply("alpha", c.marked(1), check=False)
+    assert refused.returncode == 1 and "cannot read %s: Input/output error" % CONFIG in refused.stderr, refused

@@ -243,12 +243,13 @@ def test_included_files_come_too_over_ipv6_and_another_port(c):
     begin = c.text.index("group web")
     head = re.sub(r"10\.77\.(\d)\.(\d)", r"fd77:\1::\2", c.text[:begin]).replace("{\n", "{\n    port = 7694\n", 1)
     c.configure("alpha", head + 'include("groups/web.conf")\n')
-    alpha.sh("mkdir /etc/haven/groups && cat >/etc/haven/groups/web.conf <<'END'\n" + c.text[begin:] + "END")
+    alpha.sh("mkdir -m 700 /etc/haven/groups && cat >/etc/haven/groups/web.conf <<'END'\n" + c.text[begin:] + "END")
     invitation = Invitation(alpha)
     assert invitation.where == "'[fd77::1]:7694'"
     beta.sh(invitation.line)
     assert invitation.end() == 0
     assert beta.sh("cat /etc/haven/groups/web.conf").stdout == c.text[begin:]
+    assert beta.sh("stat -c %a /etc/haven/haven.conf /etc/haven/groups/web.conf").stdout.split() == ["644", "600"]
 
 
 def test_the_address_is_typed_wrong_or_is_a_name(c):

@@ -9,10 +9,8 @@
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "tools/admin/config_files.h"
+#include "tools/admin/file_access.h"
 
-#include <errno.h>
-#include <grp.h>
-#include <pwd.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,15 +49,16 @@ static json_t *read_named_file(const char *path, const struct stat *st)
         auto_free uint8_t *bytes = config_xcalloc(FILE_SIZE_MAX + 1, 1);
         auto_free char *encoded = config_xcalloc(size, 1);
         ssize_t n = file_read(path, bytes, FILE_SIZE_MAX + 1);
-        const struct passwd *user = getpwuid(st->st_uid);
-        const struct group *group = getgrgid(st->st_gid);
+        json_t *parents = n < 0 || n > FILE_SIZE_MAX ? NULL : file_access_describe_parents(path);
 
-        return n < 0 || n > FILE_SIZE_MAX
-                       ? NULL
-                       : json_pack("{s:s, s:i, s:s, s:s, s:s}", "path", path, "mode",
-                                   (int)(st->st_mode & 0777), "user", user ? user->pw_name : "", "group",
-                                   group ? group->gr_name : "", "bytes",
-                                   sodium_bin2base64(encoded, size, bytes, (size_t)n, BASE64_VARIANT));
+        if (!parents)
+                return NULL;
+        json_t *file = file_access_describe(st);
+        json_object_set_new(file, "path", json_string(path));
+        json_object_set_new(file, "parents", parents);
+        json_object_set_new(file, "bytes",
+                            json_string(sodium_bin2base64(encoded, size, bytes, (size_t)n, BASE64_VARIANT)));
+        return file;
 }
 
 /* Copies the path that begins at `at` in the text of a configuration. It may be followed by arguments, or contain
@@ -112,20 +111,19 @@ static const char *hidden_path(const char *path, const char *suffix, char hidden
         return hidden;
 }
 
-/* A user or group that this node lacks is replaced by root, which gives nobody more access. */
-static bool write_named_file(char *path, const json_t *file, const uint8_t *bytes, size_t size,
-                             char why[static ADMIN_ERROR_SIZE])
+static bool write_named_file(const char *path, const json_t *file, const uint8_t *bytes, size_t size,
+                             json_t *notes, char why[static ADMIN_ERROR_SIZE])
 {
-        const struct passwd *user = getpwnam(json_get_string(file, "user"));
-        const struct group *group = getgrnam(json_get_string(file, "group"));
+        mode_t mask = file_access_create_parents(path, json_object_get(file, "parents")) ? 0777 : 0700;
+        int error = file_replace(path, bytes, size, 0600) ?: file_access_apply(path, file, mask);
 
-        directory_create_parents(path);
-        int error = -file_replace(path, bytes, size, 0600);
-        if (!error &&
-            ((geteuid() == 0 && chown(path, user ? user->pw_uid : 0, group ? group->gr_gid : 0) == -1) ||
-             chmod(path, (mode_t)json_get_integer(file, "mode") & 0777) == -1))
-                error = errno;
-        return !error || admin_fail(why, "cannot write %s: %s", path, strerror(error));
+        if ((mode_t)json_get_integer(file, "mode") & ~mask)
+                json_array_append_new(
+                        notes,
+                        json_sprintf(
+                                "warning: only its owner can access %s, because the original is in a private directory whose owner or mode differs on this node",
+                                json_get_string(file, "path")));
+        return !error || admin_fail(why, "cannot write %s: %s", path, strerror(-error));
 }
 
 static bool stage_named_file(const json_t *request, const json_t *file, const uint8_t *bytes, size_t size,
@@ -152,7 +150,7 @@ static bool stage_named_file(const json_t *request, const json_t *file, const ui
         text_copy(written, sizeof(written),
                   exists ? hidden_path(path, "haven-new", (char[PATH_MAX]){0}) : path);
         json_array_append_new(pending, json_pack("{s:s, s:s}", "path", path, "written", written));
-        return write_named_file(written, file, bytes, size, why);
+        return write_named_file(written, file, bytes, size, notes, why);
 }
 
 bool named_files_stage(const char *main, const json_t *request, json_t *pending, json_t *notes,

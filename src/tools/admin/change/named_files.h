@@ -6,7 +6,7 @@
 
 /* Reads this node's files that the configuration `c` names, apart from the cluster key and symbolic links.
  * `main` is the path of this node's configuration file. Returns an array of {"path", "mode", "user", "group",
- * "bytes"}. Appends a note for each file that is left out. */
+ * "parents", "bytes"}. Appends a note for each file that is left out. */
 json_t *named_files_collect(const struct config *c, const char *main, json_t *notes);
 
 /* Handles the request "files" on a node whose configuration file is `main`. Creates the missing files, because the

@@ -27,6 +27,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -240,6 +241,21 @@ static bool invite_is_cluster_started(const struct invitation *invite)
         return led || (state_load(CLI_STATE_DIR, &s, text) == 0 && s.document.version.n > 0);
 }
 
+/* Returns whether every user can enter the directories above `path`. The joining node's directories are public,
+ * so any other file needs a private mode there. */
+static bool is_in_public_directory(const char *path)
+{
+        char real[PATH_MAX];
+        struct stat st;
+
+        if (!realpath(path, real))
+                return false;
+        for (char *directory = dirname(real); directory[1]; directory = dirname(directory))
+                if (stat(directory, &st) == -1 || !(st.st_mode & S_IXOTH))
+                        return false;
+        return true;
+}
+
 /* Reads a whole file. Returns its contents, which the caller frees, or NULL if the file cannot be read or is
  * too large. */
 static uint8_t *read_whole_file(const char *path, size_t *ret_n, uint16_t *ret_mode)
@@ -251,7 +267,7 @@ static uint8_t *read_whole_file(const char *path, size_t *ret_n, uint16_t *ret_m
         if (n < 0)
                 return NULL;
         *ret_n = (size_t)n;
-        *ret_mode = (uint16_t)(st.st_mode & 0644);
+        *ret_mode = (uint16_t)(st.st_mode & (is_in_public_directory(path) ? 0644 : 0600));
         return (uint8_t *)bytes;
 }
 

@@ -1,6 +1,8 @@
 /* The order and the storage of configuration versions, a recorded sample of their format, and the masking of reports. */
 #include "base/json.h"
+#include "base/path.h"
 #include "base/text.h"
+#include "tools/admin/file_access.h"
 #include "tools/admin/mask_secrets.h"
 #include "tools/admin/snapshot.h"
 #include "tools/admin/version_store.h"
@@ -18,7 +20,7 @@ static json_t *sample;
 static int start(void **state)
 {
         text_copy(options.state_dir, PATH_SIZE, "/tmp/haven-versions-[1]-XXXXXX");
-        sample = json_load_file(SAMPLE, 0, NULL);
+        sample = json_load_file(SAMPLES "/version-1.json", 0, NULL);
         if (!sample || !mkdtemp(options.state_dir))
                 return -1;
         text_copy(options.run_dir, PATH_SIZE, options.state_dir);
@@ -34,6 +36,19 @@ static int stop(void **state)
 {
         json_decref(sample);
         return nftw(options.state_dir, remove_one, 4, FTW_DEPTH | FTW_PHYS);
+}
+
+static void test_the_recorded_directories_of_a_file_are_created(void **state)
+{
+        json_auto_t *file = json_load_file(SAMPLES "/file-with-parents.json", 0, NULL);
+        struct stat st;
+
+        file_access_create_parents(PATH_FORMAT("%s%s", options.state_dir, json_get_string(file, "name")),
+                                   json_object_get(file, "parents"));
+        assert_int_equal(stat(PATH_FORMAT("%s/etc/haven/included", options.state_dir), &st), 0);
+        assert_int_equal(st.st_mode & 0777, 0700);
+        assert_int_equal(stat(PATH_FORMAT("%s/etc/haven", options.state_dir), &st), 0);
+        assert_int_equal(st.st_mode & 0777, 0755);
 }
 
 static void test_the_recorded_version_is_read(void **state)
@@ -132,6 +147,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_setup_teardown(test_the_recorded_version_is_read, start, stop),
+                cmocka_unit_test_setup_teardown(test_the_recorded_directories_of_a_file_are_created, start,
+                                                stop),
                 cmocka_unit_test(test_versions_are_totally_ordered),
                 cmocka_unit_test_setup_teardown(test_only_committed_versions_count_and_old_ones_are_dropped,
                                                 start, stop),
