@@ -255,6 +255,9 @@ const struct assignment *core_assignment(const struct core *core, int group);
  * `text`. Events with a message or an arbiter reply must not be passed in that situation, because the data
  * that they point to is not copied. */
 void core_dispatch_event(struct core *core, const struct cluster_event *event);
+/* Restarts haven-core before the sequence number of its messages wraps around. Receivers take a lower number for
+ * a replay, unless it comes from a new incarnation. */
+void core_check_sequence_number(struct core *core, uint32_t seq);
 /* Initializes the state machine from the state file and from what the previous haven-core left in shared
  * memory. Called once, before the event loop starts. */
 void core_init_cluster(struct core *core);

@@ -19,6 +19,8 @@
 #include <assert.h>
 #include <string.h>
 
+#define SEQUENCE_NUMBER_MARGIN 1000000
+
 /* Returns whether any group has a freeze timeout and the eBPF lease filter is enabled and working. The
  * supervisor reads the result from `core_freezes` in shared memory. */
 static bool can_freeze_with_lease_gate(const struct core *core)
@@ -155,6 +157,15 @@ static void prepare_for_failover(struct core *core)
         }
 }
 
+void core_check_sequence_number(struct core *core, uint32_t seq)
+{
+        /* Nodes that have started together must not restart together. */
+        uint32_t limit = UINT32_MAX - ((uint32_t)core->self + 1) * SEQUENCE_NUMBER_MARGIN;
+
+        if (seq >= limit)
+                core_schedule_restart(core, "the sequence numbers of the messages are nearly exhausted");
+}
+
 static void send_heartbeats(struct core *core, uint64_t to)
 {
         for (int node = 0; to; node++, to >>= 1) {
@@ -162,6 +173,7 @@ static void send_heartbeats(struct core *core, uint64_t to)
                         continue;
                 cluster_build_message(core->cluster, instant_now(), (uint8_t)node, &core->message);
                 transport_send(core->transport, node, &core->message);
+                core_check_sequence_number(core, core->message.seq);
         }
 }
 

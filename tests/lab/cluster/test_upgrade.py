@@ -187,3 +187,15 @@ def test_what_fails_after_the_trial_is_gone_back_from(installed, prober):
     assert done.returncode == 1 and "was not restarted" in done.stderr
     assert node.pid("core") == core and "reverting to the previous havend" in node.log()
     watched.nothing_happened()
+
+
+def test_heartbeats_outlast_their_sequence_numbers(installed, prober):
+    c = installed()
+    node = c[c.owner()]
+    install(node, "haven-core", os.path.join(build(), "tests", "lab", "haven-core-aged"))
+    restart(c, node)
+    watched, core = Watched(c, prober), node.pid("core")
+    node.machine.run("touch", "/run/aged")
+    wait_for(lambda: core not in node.machine.pids("haven-core"), 30, "haven-core restarts")
+    c.wait_well()
+    watched.nothing_happened()

@@ -326,7 +326,7 @@ void core_schedule_restart(struct core *core, const char *why)
         /* A command that arrived now would get no response. Its client waits for the successor's socket. */
         api_remove_socket(core->api);
         api_remove_socket(core->readonly_api);
-        log_info("%s; restarting the haven-core process to apply the change (services keep running)", why);
+        log_info("%s; restarting the haven-core process (services keep running)", why);
         uv_timer_start(&core->confirm_timer, on_restart_timer, 20, 0);
 }
 

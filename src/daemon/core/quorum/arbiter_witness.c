@@ -116,6 +116,7 @@ static void send_request(struct witness_client *w)
         struct sent_request *a;
 
         request->seq = ++w->seq;
+        core_check_sequence_number(w->core, w->seq);
         request->run_id = w->incarnation;
         int n = witness_request_encode(request, w->body, sizeof(w->body));
         if (n > 0)
