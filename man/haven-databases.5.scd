@@ -370,7 +370,7 @@ place. The primary switches over to a synchronous replica that needs no restart,
 connections once, or twice if the nodes are upgraded at different times or the group fails back.
 
 The restart waits during maintenance mode, a pause of replay and a long write, and while the server's configuration is invalid or no replica
-can take over. *haven health* then reports *data-restart-pending*.
+can take over. *haven health* then reports *data-restart-pending*. A replaced library causes the same report, but no restart.
 
 If MariaDB's data is from an earlier release series, haven runs *mariadb-upgrade* on that node after the server has started.
 

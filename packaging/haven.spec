@@ -154,6 +154,7 @@ fi
 %exclude %{_libexecdir}/haven/haven-mirror
 %exclude %{_libexecdir}/haven/haven-witness
 %{_unitdir}/havend.service
+%{_sysconfdir}/needrestart/restart.d/*
 %{firewalld_services}/haven.xml
 %{firewalld_services}/haven-web.xml
 

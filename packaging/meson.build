@@ -10,6 +10,9 @@ endforeach
 
 if get_option('prefix').startswith('/usr')
   install_emptydir('/etc/haven')  # for what a person writes; `make uninstall` leaves it
+  install_data(configure_file(input: 'needrestart-hook.in', output: 'needrestart-hook',
+                              configuration: {'sbindir': get_option('prefix') / get_option('sbindir')}),
+               rename: 'havend.service', install_dir: '/etc/needrestart/restart.d', install_mode: 'rwxr-xr-x')
 endif
 install_data('completion/haven.bash', rename: 'haven',
              install_dir: get_option('datadir') / 'bash-completion' / 'completions')

@@ -1,4 +1,4 @@
-/* Detects a replaced server program (upgrade.h). */
+/* Detects a replaced server program or library (upgrade.h). */
 #include "resource/database/package/upgrade.h"
 
 #include "base/cleanup.h"
@@ -9,10 +9,12 @@
 
 #include <dirent.h>
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#define CHECK_INTERVAL_MS 1000
+#define CHECK_INTERVAL_MS         1000
+#define LIBRARY_CHECK_INTERVAL_MS 10000
 /* The time without a package manager after which the upgrade counts as complete. apt runs dpkg several times.
  * The primary waits longer, so that the replicas go first if all nodes are upgraded together. */
 #define REPLICA_QUIET_MS 5000
@@ -21,7 +23,8 @@
 
 static struct {
         pid_t pid;
-        uint64_t next_check;
+        uint64_t next_check, next_library_check;
+        char library[PATH_MAX]; /* A library that was replaced, or "". */
         char program[PATH_MAX]; /* "" unless the program was replaced. */
         uint64_t quiet_since;
         char obstacle[DATA_WARNING_SIZE];
@@ -53,6 +56,19 @@ static void check_program(void)
                 upgrade.quiet_since = data_now_ms();
 }
 
+/* haven's own preloaded library does not count, because an upgrade of haven requires no restart of a server. */
+static void check_libraries(void)
+{
+        auto_fclose FILE *maps = fopen(PATH_FORMAT("/proc/%d/maps", (int)upgrade.pid), "re");
+        char line[PATH_MAX + 128];
+
+        while (maps && !upgrade.library[0] && fgets(line, sizeof(line), maps)) {
+                const char *path = strchr(line, '/'), *end = path ? strstr(path, " (deleted)\n") : NULL;
+                if (end && strstr(line, " r-xp ") && strstr(path, ".so") && !strstr(path, "/haven-preload-"))
+                        text_format(upgrade.library, PATH_MAX, "%.*s", (int)(end - path), path);
+        }
+}
+
 static const char *find_obstacle(const struct data_context *d)
 {
         if (access(upgrade.program, X_OK) != 0)
@@ -76,6 +92,17 @@ void data_upgrade_inspect(struct data_context *d)
         if (upgrade.pid > 0 && now >= upgrade.next_check) {
                 upgrade.next_check = now + CHECK_INTERVAL_MS;
                 check_program();
+        }
+        if (upgrade.pid > 0 && now >= upgrade.next_library_check) {
+                upgrade.next_library_check = now + LIBRARY_CHECK_INTERVAL_MS;
+                check_libraries();
+        }
+        if (upgrade.library[0] && !upgrade.program[0]) {
+                text_format(
+                        text, sizeof(text),
+                        "%s was replaced after the server started; the server uses the old library until it restarts",
+                        upgrade.library);
+                data_set_warning(d, DATA_WARN_RESTART_NEEDED, text);
         }
         if (!upgrade.program[0] || !d->has_desired)
                 return;

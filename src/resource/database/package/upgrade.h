@@ -1,5 +1,6 @@
 /* Notices that a package upgrade has replaced the program of the running server, and decides when a replica
- * restarts. haven-core moves the group away from a primary that reports DATA_UPGRADE_DUE. */
+ * restarts. haven-core moves the group away from a primary that reports DATA_UPGRADE_DUE. A replaced library
+ * is only reported. */
 #pragma once
 
 #include "resource/database/engine.h"
