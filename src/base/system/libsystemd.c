@@ -54,6 +54,11 @@ static int open_bus_at_address(const struct libsystemd *lib, const char *address
         return 0;
 }
 
+int libsystemd_open_private_socket(const struct libsystemd *lib, sd_bus **ret_bus)
+{
+        return open_bus_at_address(lib, secure_getenv(SYSTEMD_BUS_VARIABLE) ?: PRIVATE_SOCKET, ret_bus);
+}
+
 int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus)
 {
         const char *address = secure_getenv(SYSTEMD_BUS_VARIABLE);
@@ -64,5 +69,5 @@ int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus)
         if (r >= 0)
                 return 0;
         *ret_bus = NULL;
-        return open_bus_at_address(lib, PRIVATE_SOCKET, ret_bus) == 0 ? 0 : r;
+        return libsystemd_open_private_socket(lib, ret_bus) == 0 ? 0 : r;
 }

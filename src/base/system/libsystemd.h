@@ -47,6 +47,8 @@ struct libsystemd {
 int libsystemd_load(struct libsystemd *lib);
 /* Returns true if systemd is running or a bus address is configured. */
 bool libsystemd_has_manager(void);
-/* Connects to systemd. If there is no system bus, systemd's private socket is tried, which needs no broker.
- * Returns 0 or a negative errno. */
+/* Connects to systemd without a broker, which only root can do. Returns 0 or a negative errno. */
+int libsystemd_open_private_socket(const struct libsystemd *lib, sd_bus **ret_bus);
+/* Connects to systemd over the system bus or, if there is none, its private socket. Returns 0 or a negative
+ * errno. */
 int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus);

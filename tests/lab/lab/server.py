@@ -16,6 +16,7 @@ The ordinary day of a server, a line for each thing that happens:
     c["alpha"].fill_var()                          # /var is full; free_var() makes room again
     c["alpha"].break_var()                         # its disk has an error: read-only until the next boot
     c.power_cut("alpha"), c.power_on("alpha")      # /var comes back as it was; enabled units start by themselves
+    c.shut_down("alpha", "reboot")                 # returns when the machine is off; power_on() is the boot
 
 `servers` is a fixture of conftest.py. `var` gives each server a /var of that size, an ext4 of its own; without, it is
 the host's disk, and cannot be filled."""
@@ -33,17 +34,12 @@ from .haven import NAMES, Cluster, Node
 from .tools import build, run
 
 UNITS = "/usr/lib/systemd/system"
-OF_DEBIAN = ["nginx.service"]
-TARGETS = ["basic", "local-fs", "multi-user", "network", "network-online", "nss-lookup", "remote-fs", "shutdown",
+TARGETS = ["basic", "final", "local-fs", "multi-user", "network", "network-online", "nss-lookup", "poweroff", "reboot", "remote-fs",
            "sockets", "sysinit", "umount"]
-OWN = {
-    "dbus.socket": "[Unit]\nDefaultDependencies=no\n[Socket]\nListenStream=/run/dbus/system_bus_socket\n",
-    "dbus.service": "[Unit]\nDefaultDependencies=no\nRequires=dbus.socket\nAfter=dbus.socket\n[Service]\n"
-                    "ExecStart=@/usr/bin/dbus-daemon @dbus-daemon --system --address=systemd: --nofork --nopidfile\n",
-    **{name + ".target": "[Unit]\nDefaultDependencies=no\n" for name in TARGETS},
-}
-OWN["basic.target"] += "Wants=dbus.socket dbus.service\n"
-OWN["multi-user.target"] += "Requires=basic.target\nAfter=basic.target\n"
+OF_DEBIAN = ["dbus.service", "dbus.socket", "nginx.service", "systemd-poweroff.service", "systemd-reboot.service",
+             *(name + ".target" for name in TARGETS)]
+ENABLED = {"sockets.target": "dbus.socket", "multi-user.target": "dbus.service", "basic.target": "network.target"}
+OWN = {"shutdown.target": "[Unit]\nDefaultDependencies=no\n"}  # a test can start this one, and then inspect the machine
 OF_VAR = ["lib/systemd", "lib/nginx", "log/nginx", "www/html", "tmp"]
 SLEEP = "[Service]\nExecStart=/usr/bin/sleep infinity\n"  # the plainest unit that can be up
 BUS = "/run/dbus/system_bus_socket"
@@ -93,6 +89,9 @@ class Server:
             shutil.copy(os.path.join(UNITS, name), os.path.join(self.root, "units", name))
         for name, text in OWN.items():
             self.write("units/" + name, text)
+        for target, name in ENABLED.items():
+            os.mkdir("%s/units/%s.wants" % (self.root, target))
+            os.symlink("../" + name, "%s/units/%s.wants/%s" % (self.root, target, name))
         os.symlink("multi-user.target", os.path.join(self.root, "units/default.target"))
         run("cp", "-a", "/etc", self.root + "/etc")
         for own in ("systemd", "haven"):
@@ -248,6 +247,12 @@ class Servers(Cluster):
         for server in self.server.values():
             server.sh("systemctl daemon-reload\n" + self.prepare)
         super().start(wait, timeout)
+
+    def shut_down(self, name, command="reboot", timeout=60):
+        """Runs `systemctl reboot` or `systemctl poweroff`, and waits until systemd has halted the machine."""
+        self[name].sh("systemctl " + command, check=False)  # The shutdown can kill the shell.
+        wait_for(lambda: not self.machine(name).powered, timeout, self.server[name].describe_boot)
+        self.power_cut(name)
 
     def power_on(self, name, start=True):
         """Boots; what is enabled starts by itself, and havend is."""

@@ -73,9 +73,9 @@ static inline struct service_resource *as_service_resource(struct resource *r)
 #define REQUEST_RETRY_DELAY        span_ms(250)
 #define STATE_POLL_INTERVAL        span_s(1)
 #define REQUIRED_STABLE_UPTIME_MAX span_s(10)
-/* How long to wait before reporting a failure when the unit was stopped outside haven. During a system
- * shutdown, systemd might stop the unit and havend at the same time, which is not a failure. The delay gives
- * havend time to begin stopping the group. */
+/* How long to wait before reporting a failure when the unit was stopped outside haven. One command
+ * might stop the unit and havend together, which is not a failure. The delay gives havend time to begin stopping
+ * the group. */
 #define EXTERNAL_STOP_GRACE       span_ms(500)
 #define LOAD_STATE_QUERY_INTERVAL span_s(20)
 
@@ -467,8 +467,6 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 return;
         s->stopped_externally =
                 is_unit_down(state) && s->external_job_seen && !strcmp(state->active, "inactive");
-        /* Wait briefly before reporting a failure. If the whole machine is shutting down, havend is about to
-         * stop the group anyway. */
         if (s->stopped_externally) {
                 text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
                             r->config.service.unit);
@@ -514,15 +512,30 @@ static void handle_unit_state_while_stopped(struct service_resource *s,
                 resource_report(r, RESOURCE_EV_STRAY, "%s is %s", r->config.service.unit, state->active);
 }
 
+/* A unit that systemd stops or refuses to start during a shutdown has not failed. If the machine is shutting down,
+ * makes havend hand its groups over, and returns true. */
+static bool yield_to_shutdown(struct service_resource *s)
+{
+        struct systemd_bus *bus = s->r.context->bus;
+
+        if (!systemd_bus_is_machine_stopping(bus))
+                return false;
+        systemd_bus_hasten_own_stop(bus);
+        return true;
+}
+
 static void on_unit_state(void *user, const struct systemd_unit_state *state)
 {
         struct service_resource *s = user;
         struct resource *r = &s->r;
+        bool should_run = r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED;
 
         s->running = !strcmp(state->sub, "running");
         s->exited = !strcmp(state->sub, "exited");
         s->stuck = is_unit_stuck(s, state);
-        if (s->frozen && (r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED)) {
+        if (should_run && !is_unit_up(state) && yield_to_shutdown(s))
+                return;
+        if (should_run && s->frozen) {
                 (r->state == RESOURCE_STARTING ? resume_unit : handle_unit_state_while_frozen)(s, state);
                 return;
         }
@@ -562,6 +575,8 @@ static void on_command_accepted(void *user, enum systemd_command what, const cha
         }
         s->command_answered = true;
         text_copy(s->job, sizeof(s->job), job);
+        if (what == SYSTEMD_STOP)
+                systemd_unit_hasten_stop(s->unit);
         loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
 }
 
@@ -576,10 +591,11 @@ static void on_command_failed(void *user, enum systemd_command what, enum system
         } else if (error == SYSTEMD_ERROR_UNREACHABLE) {
                 loop_timer_set(s->retry_timer, REQUEST_RETRY_DELAY);
         } else if (what == SYSTEMD_START) {
-                resource_report(&s->r,
-                                error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_START_REFUSED
-                                                                 : RESOURCE_EV_START_FAILED,
-                                "%s", text);
+                if (!yield_to_shutdown(s))
+                        resource_report(&s->r,
+                                        error == SYSTEMD_ERROR_PERMANENT ? RESOURCE_EV_START_REFUSED
+                                                                         : RESOURCE_EV_START_FAILED,
+                                        "%s", text);
         } else { /* systemd has refused to stop or kill the unit. Query the unit's state, because the stop still succeeds if the unit is down anyway. */
                 s->command_answered = true;
                 text_copy(s->stop_error, sizeof(s->stop_error), text);
@@ -648,6 +664,8 @@ static void on_job_finished(void *user, const char *job, bool own, const char *r
                 systemd_unit_query_state(s->unit);
         else if (own)
                 s->external_job_seen = true;
+        else if (r->state == RESOURCE_STOPPING && s->command_sent && s->last_command == SYSTEMD_STOP)
+                systemd_unit_hasten_stop(s->unit); /* The job might have stopped the last dependent unit. */
 }
 
 static void on_reconnected(void *user)

@@ -35,6 +35,8 @@ struct systemd_bus {
         struct loop_watch *watch;
         struct loop_timer *timer; /* For sd-bus's timeouts, or the next connection attempt. */
         bool was_connected;       /* A connection has been established at least once. */
+        bool bypasses_broker;     /* The connection uses systemd's private socket if possible. */
+        bool machine_is_stopping;
         bool processing;
         unsigned major, minor; /* The version of systemd; 0 if unknown. */
         struct systemd_unit *units;
@@ -55,7 +57,7 @@ struct systemd_unit {
         sd_bus_slot *freezer_query, *timestamp_query, *state_query;
         struct systemd_unit_state state;
         bool query_again; /* Another query was requested while one was in progress. */
-        sd_bus_slot *load_query;
+        sd_bus_slot *load_query, *dependents_query;
         sd_bus_slot *call;
         enum systemd_command command; /* The command whose reply is awaited through the slot `call`. */
         /* `id` is the unit's primary name in systemd, and `path` its D-Bus object path. Both are NULL until
@@ -68,7 +70,9 @@ struct systemd_unit {
 #define NAME_OWNER_CHANGED_MATCH                                                                             \
         "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"                      \
         "member='NameOwnerChanged',arg0='" SYSTEMD_BUS_NAME "'"
-#define RECONNECT_DELAY span_s(1)
+#define FIRST_RECONNECT_DELAY span_ms(100)
+#define RECONNECT_DELAY       span_s(1)
+#define OWN_UNIT              "havend.service"
 
 static void release_slots(struct systemd_unit *u)
 {
@@ -77,6 +81,7 @@ static void release_slots(struct systemd_unit *u)
         u->timestamp_query = u->b->lib.sd_bus_slot_unref(u->timestamp_query);
         u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
         u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
+        u->dependents_query = u->b->lib.sd_bus_slot_unref(u->dependents_query);
         u->call = u->b->lib.sd_bus_slot_unref(u->call);
 }
 
@@ -91,7 +96,10 @@ static void disconnect_bus(struct systemd_bus *b, int error)
         b->bus = b->lib.sd_bus_close_unref(b->bus);
         snprintf(b->last_error, sizeof(b->last_error), "lost the connection to systemd: %s",
                  strerror(-error));
-        loop_timer_set(b->timer, RECONNECT_DELAY);
+        /* Try the other path next. During a shutdown, the socket of a stopped broker still accepts connections,
+         * but nothing answers them. */
+        b->bypasses_broker = !b->bypasses_broker;
+        loop_timer_set(b->timer, FIRST_RECONNECT_DELAY);
 }
 
 /* Updates the poll events and the timer to what sd-bus is waiting for. */
@@ -253,7 +261,8 @@ static int systemd_bus_connect(struct systemd_bus *b)
                          strerror(-r));
                 return r;
         }
-        r = libsystemd_open_bus(&b->lib, &b->bus);
+        b->bypasses_broker = b->bypasses_broker && libsystemd_open_private_socket(&b->lib, &b->bus) == 0;
+        r = b->bypasses_broker ? 0 : libsystemd_open_bus(&b->lib, &b->bus);
         if (r < 0 && !libsystemd_has_manager()) {
                 snprintf(b->last_error, sizeof(b->last_error), "systemd is not running on this machine");
                 return -ENXIO;
@@ -579,6 +588,25 @@ static int query_property(struct systemd_unit *u, sd_bus_slot **slot, const char
                                                "Get", on_reply, u, "ss", UNIT_INTERFACE, name);
 }
 
+static int on_system_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_bus *b = user;
+        const char *state;
+
+        if (!b->lib.sd_bus_message_get_error(m) && b->lib.sd_bus_message_read(m, "v", "s", &state) > 0)
+                b->machine_is_stopping = strcmp(state, "stopping") == 0;
+        return 0;
+}
+
+/* systemd does not signal a change of SystemState, so this query precedes each request whose reply depends on
+ * it. If the connection is broken, that request reports the error. */
+static void query_system_state(struct systemd_bus *b)
+{
+        b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, PROPERTIES_INTERFACE,
+                                        "Get", on_system_state_reply, b, "ss", MANAGER_INTERFACE,
+                                        "SystemState");
+}
+
 /* Clears the unit's failure, and the count of starts that StartLimitBurst= limits. */
 static int reset_unit_failure(struct systemd_unit *u)
 {
@@ -599,6 +627,7 @@ int systemd_unit_query_state(struct systemd_unit *u)
         if (u->state_query)
                 return 0;
         u->state = (struct systemd_unit_state){0};
+        query_system_state(b);
         r = query_property(u, &u->freezer_query, "FreezerState", on_freezer_reply);
         if (r >= 0)
                 r = query_property(u, &u->timestamp_query, "ActiveEnterTimestampMonotonic",
@@ -639,6 +668,7 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
                 return r;
         u->call = b->lib.sd_bus_slot_unref(u->call);
         u->command = order;
+        query_system_state(b);
         /* haven limits the rate of its own attempts. If systemd counted them too, it would refuse a start that
          * could succeed. */
         if (order == SYSTEMD_START)
@@ -658,6 +688,55 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
                                                     order == SYSTEMD_START ? "StartUnit" : "StopUnit",
                                                     on_command_reply, u, "ss", u->name, "replace");
         return handle_send_result(b, r);
+}
+
+/* ---- The shutdown of the machine ---- */
+
+bool systemd_bus_is_machine_stopping(const struct systemd_bus *b)
+{
+        return b->machine_is_stopping;
+}
+
+/* systemd merges this request into the queued stop job, which then waits for no other job. */
+static void stop_out_of_order(struct systemd_bus *b, const char *unit)
+{
+        if (b->bus)
+                handle_send_result(b, b->lib.sd_bus_call_method_async(
+                                              b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE,
+                                              "StopUnit", NULL, NULL, "ss", unit, "ignore-dependencies"));
+}
+
+void systemd_bus_hasten_own_stop(struct systemd_bus *b)
+{
+        assert(b->machine_is_stopping);
+        stop_out_of_order(b, OWN_UNIT);
+}
+
+/* The reply to EnqueueUnitJob ends with the jobs of the other units that stop with this one. */
+static int on_dependents_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const struct libsystemd *lib = &u->b->lib;
+
+        u->dependents_query = lib->sd_bus_slot_unref(u->dependents_query);
+        if (!lib->sd_bus_message_get_error(m) && lib->sd_bus_message_skip(m, "uosos") >= 0 &&
+            lib->sd_bus_message_enter_container(m, 'a', "(uosos)") > 0 &&
+            lib->sd_bus_message_at_end(m, false) > 0)
+                stop_out_of_order(u->b, u->name);
+        return 0;
+}
+
+void systemd_unit_hasten_stop(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+
+        if (!b->bus || !b->machine_is_stopping)
+                return;
+        u->dependents_query = b->lib.sd_bus_slot_unref(u->dependents_query);
+        handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->dependents_query, SYSTEMD_BUS_NAME,
+                                                              MANAGER_PATH, MANAGER_INTERFACE,
+                                                              "EnqueueUnitJob", on_dependents_reply, u, "sss",
+                                                              u->name, "stop", "replace"));
 }
 
 static int on_shutdown_delay_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
@@ -704,8 +783,8 @@ void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock)
                 "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
                 "Conflicts", "as", 1, "shutdown.target",
                 "Before", "as", 1, "shutdown.target",
-                "After", "as", 1, u->name,
-                "PartOf", "as", 1, "havend.service",
+                "After", "as", 2, u->name, "remote-fs.target", /* The unit might use network mounts. */
+                "PartOf", "as", 1, OWN_UNIT,
                 "Type", "s", "oneshot",
                 "RemainAfterExit", "b", 1,
                 "TimeoutStopUSec", "t", SHUTDOWN_DELAY_UNIT_STOP_TIMEOUT,

@@ -101,6 +101,14 @@ int systemd_unit_query_load_state(struct systemd_unit *u);
  * The companion unit is harmless once haven no longer manages the unit, because no process holds the lock
  * then. */
 void systemd_unit_delay_shutdown(struct systemd_unit *u, const char *lock);
+/* Returns whether the machine was shutting down when systemd answered the last state query or command. */
+bool systemd_bus_is_machine_stopping(const struct systemd_bus *b);
+/* During a shutdown of the machine, lets systemd stop havend now instead of in its turn. */
+void systemd_bus_hasten_own_stop(struct systemd_bus *b);
+/* During a shutdown of the machine, a unit's stop waits for every unit that is ordered after it, even for those
+ * that wait for haven. This function ends the wait, unless a unit that depends on this one is still running.
+ * The stop then takes as long as it does in a switchover. */
+void systemd_unit_hasten_stop(struct systemd_unit *u);
 /* Lets systemd unload a unit that is down, and so forget its state. That has no effect while another loaded
  * unit refers to this one. The lock of systemd_unit_delay_shutdown() must have been released. */
 void systemd_unit_request_unload(struct systemd_unit *u);
