@@ -1,6 +1,6 @@
 """Servers with a disk that both nodes see, as docs/agents.md and docs/from-heartbeat.md show them, typed word by word:
 
-    ```file     # both: PATH, or # both, added to PATH: and what stands in it
+    ```file     # both: PATH, or # alpha, added to PATH: and what stands in it
     ```sh       alpha# or both# COMMAND: each must end well
     ```look     likewise, asked again until it does"""
 import os
@@ -83,7 +83,7 @@ def write(c, head, text):
     path = head.split()[-1]
     if "added to" in head:
         c.guard.add(ADDRESS)
-        c.reconfigure(c.text + text)
+        c.configure("alpha", c.text + text)
         return
     for server in c.server.values():
         os.makedirs(os.path.dirname(server.root + path), exist_ok=True)

@@ -8,6 +8,7 @@ import pytest
 
 from lab import wait_for
 from lab.tools import ROOT
+from test_lost_majority import procedure
 
 NODES = ["lb1", "lb2"]
 HAPROXY = """defaults
@@ -103,3 +104,14 @@ def test_last_of_three_nodes_serves_as_a_new_cluster(servers):
     c["gamma"].haven("init", "--force")
     c["gamma"].start()
     c.wait_status(lambda status: (status["groups"][0]["state"], status["groups"][0]["node"]) == ("started", "gamma"), "gamma runs web")
+
+
+def test_firewall_rules_are_loaded_at_boot(servers):
+    c = servers()
+    c.start()
+    c["beta"].sh(procedure("operations.md", "Firewall"))
+    c["beta"].sh("nft delete table inet haven")  # A lab machine keeps its rules through a reboot.
+    c.shut_down("beta")
+    c.power_on("beta")
+    wait_for(lambda: "694" in c["beta"].sh("nft list ruleset").stdout, 30, "the rules are loaded")
+    c.wait_node("beta", "online")

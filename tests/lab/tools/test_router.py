@@ -61,7 +61,7 @@ class Office:
         if step.kind == "hand":
             getattr(self, step.head)()
             return
-        for name in NAMES if "both" in step.head.split(":")[0] else [step.head.removeprefix("on ")]:
+        for name in NAMES if "both" in step.head.split(":")[0] else [step.head.split(":")[0].removeprefix("on ")]:
             if step.kind == "sh":
                 self.router[name].sh("\n".join(step.body))
             else:
