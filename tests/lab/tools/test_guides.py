@@ -44,6 +44,7 @@ def start_haproxy_pair(lab, servers, groups):
         unit = re.sub(r"(?m)^BindReadOnlyPaths=.*\n", "", file.read())  # The lab has no /dev/log.
     c = servers(NODES, units={"haproxy": unit}, arbiter="ping",
                 groups=[groups.replace("10.0.0.", lab.floating().rpartition(".")[0] + ".")])
+    c.guard.accept_blocked()  # With keep-connections, the former node keeps the address.
     for name, server in c.server.items():
         server.write("etc/haproxy/haproxy.cfg", HAPROXY % (examples("haproxy")[0], name))
         server.wait_up()
