@@ -8,14 +8,27 @@ CHECK_TIMES = {"none": 0, "default": 4, "slow": 18}
 # These actions concern no node's copy of the data.
 HARMLESS_TO_DATA = {"backend-down", "provider-down", "system-upgrade", "arbiter-down", "long-transaction", "started-by-hand",
                     "address-added", "typing-error"}
+# These actions are over as soon as they have begun.
+MOMENTARY = {"crash", "havend-crash", "network-restart", "move", "chore", "database-restart"}
 NODE_FAULTS = ("power", "pause", "cable", "silence", "partition", "packet-loss", "disk-failure", "network-restart", "havend-crash")
 
 
 class Expectation:
-    """`history` has the actions that have begun since the cluster was last calm and healthy."""
+    """`history` has the actions that have begun since the cluster was last calm and healthy. `recent` has those that have begun since
+    the servers themselves last showed current replicas, with no fault in effect."""
 
     def __init__(self, site):
-        self.site, self.s, self.history = site, site.s, []
+        self.site, self.s, self.history, self.recent = site, site.s, [], []
+
+    def record(self, action):
+        self.history.append(action)
+        self.recent.append(action)
+
+    def can_settle(self):
+        """Whether nothing keeps the replicas and the arbiter from catching up."""
+        site = self.site
+        return (all(action.name in (MOMENTARY | HARMLESS_TO_DATA) - {"arbiter-down"} for action in site.active.values()) and
+                not site.unfinished and all(site.is_awake(name) and node.running() for name, node in site.nodes.items()))
 
     def lasting(self, *kinds):
         """The actions in effect. A command stays in effect until it has been undone."""
@@ -49,7 +62,7 @@ class Expectation:
         sides = self.sides() or []
         majority = [side for side in sides if 2 * len(side) > self.s["nodes"]]
         halves = [side for side in sides if 2 * len(side) == self.s["nodes"] and self.reaches_arbiter(side)]
-        disturbing = [action for action in self.history if action.name in NODE_FAULTS + ("arbiter-down", "havend-stop", "disk-full")]
+        disturbing = [action for action in self.recent if action.name in NODE_FAULTS + ("arbiter-down", "havend-stop", "disk-full")]
         is_first_fault = len(disturbing) == 1 and (self.s["nodes"] == 2 or self.s["arbiter"] != "none")
         return majority or (halves if is_first_fault else [])
 
@@ -72,17 +85,17 @@ class Expectation:
                      not workload.is_database) or
                     (is_in_cloud and site.actions("silence")))
 
-    def faults_of_data(self, workload):
-        return [action for action in self.history if action.name not in HARMLESS_TO_DATA and
+    def faults_of_data(self, workload, actions):
+        return [action for action in actions if action.name not in HARMLESS_TO_DATA and
                 (action.workload is workload or action.name not in ("crash", "hang", "cannot-start") or self.s["constraint"] == "with")]
 
     def may_lose_memory(self, workload):
         """Data that is only in memory must survive one fault of one node."""
-        return workload.is_volatile and sum(max(1, len(action.nodes)) for action in self.faults_of_data(workload)) > 1
+        return workload.is_volatile and sum(max(1, len(action.nodes)) for action in self.faults_of_data(workload, self.history)) > 1
 
     def has_current_data(self, workload):
         """After one fault of one node, another node has all writes."""
-        relevant = self.faults_of_data(workload)
+        relevant = self.faults_of_data(workload, self.recent)
         if not workload.is_replicated or not relevant:
             return True
         is_released = not workload.needs_fencing or self.s["arbiter"] == "fence" or relevant[0].name not in NODE_FAULTS
@@ -116,7 +129,7 @@ class Expectation:
         site = self.site
         if site.actions("packet-loss") or any(action.variant != "both ways" for action in site.actions("partition")):
             return False
-        if any(action.variant == "/var/lib" for action in site.actions("disk-full")) and len(self.history) > 1:
+        if any(action.variant == "/var/lib" for action in site.actions("disk-full")) and len(self.recent) > 1:
             return False
         results = [self.can_serve(workload, side) for side in self.sides_with_quorum()]
         return bool(results) and (all(results) if is_strong(self.s) else any(results))
@@ -124,7 +137,8 @@ class Expectation:
     def bound(self, workload):
         """The seconds for the failure timeout, the detection of the fault, the restart attempts and the start."""
         attempts = 1 + (int(self.s["restart"][0]) if self.s["on-failure"] == "restart" else 0)
-        start_time = sum(each.start_time for each in self.site.workloads[:2]) if self.s["constraint"] != "none" else workload.start_time
+        related = self.site.workloads[:2] if self.s["constraint"] != "none" else []
+        start_time = sum(each.start_time for each in related) if workload in related else workload.start_time
         hang = max((action.workload.hang_detection or 0) + 10 for action in self.history) if any(
             action.name in ("hang", "disk-failure", "disk-full", "shared-memory-removed") for action in self.history) else 0
         silence = 20 if any(action.name == "silence" for action in self.history) else 0

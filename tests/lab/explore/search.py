@@ -60,10 +60,10 @@ class Search:
 
     def record(self, s, result):
         with open(os.path.join(self.directory, "results"), "a", encoding="utf-8") as f:
-            print(json.dumps({"seed": s["seed"], "property": result["property"], "text": result["text"], "choices": scenario.choices(s)}),
-                  file=f)
+            print(json.dumps({"seed": s["seed"], "property": result["property"], "text": result["text"], "choices": scenario.choices(s),
+                              "demanded": result.get("demanded", [])}), file=f)
         if not result["property"]:
-            print("seed %d: passed" % s["seed"], flush=True)
+            print("seed %d: passed, %s" % (s["seed"], result["text"]), flush=True)
             return
         print("seed %d: %s: %s; see %s" % (s["seed"], result["property"], result["text"], self.save(str(s["seed"]), s, result)), flush=True)
 
@@ -89,8 +89,10 @@ class Search:
 
     def coverage(self):
         valid = scenario.valid_pairs()
-        return "%d scenarios in %s cover %.1f%% of %d pairs of choices" % (
-            len(self.results()), self.directory, 100 * len(self.covered() & valid) / len(valid), len(valid))
+        demanded = [each for result in self.results() for each in result.get("demanded", [])]
+        return "%d scenarios in %s cover %.1f%% of %d pairs of choices; %.0f%% of the judgments of availability were excused" % (
+            len(self.results()), self.directory, 100 * len(self.covered() & valid) / len(valid), len(valid),
+            100 * demanded.count(False) / max(len(demanded), 1))
 
     def shrink(self, s):
         """Removes actions, groups and settings while the same property fails. Returns the path of the report, or None."""

@@ -1,4 +1,4 @@
-"""Runs the explorer: the shrunk cases of past faults, and ten minutes of random scenarios. Also tests the explorer itself."""
+"""Runs the explorer: the shrunk cases of past faults, and scenarios of fixed seeds. Also tests the explorer itself."""
 import glob
 import json
 import os
@@ -9,22 +9,41 @@ import pytest
 from explore import scenario
 from explore.client import Client
 from explore.search import Search, describe, missing
-from explore.trial import run_scenario
-from lab import build
+from explore.site import Site
+from explore.trial import REDUNDANCY_TIME, run_scenario
+from explore.workloads import Process
 from lab.ask import Claim
-from lab.seed import choose_seed
 
 CASES = sorted(glob.glob(os.path.join(os.path.dirname(__file__), "cases", "*.json")))
+SEEDS = [40, 41, 103, 135, 154, 241, 245, 325]  # Together, they have every workload and most actions.
+POWER_CUT = ("power", "owner", 0, "judge")
+
+
+def run_or_skip(s):
+    if missing(s):
+        pytest.skip(missing(s))
+    return run_scenario(s)
+
+
+def check_passes(s, path="FILE (with the JSON below)"):
+    result = run_or_skip(s)
+    assert not result["property"], describe(s, result, path)
+    print(result["text"])
+    return result
+
+
+def plain_scenario(workload, *actions, **settings):
+    """An action is (name, target, variant, wait). Each one ends before the next begins."""
+    history = [step for i, (name, target, variant, wait) in enumerate(actions) for step in (
+        {"do": name, "id": i, "on": target, "group": 0, "variant": variant, "wait": wait}, {"end": i, "wait": wait})]
+    return {"seed": 0, **{name: values[0] for name, values in scenario.SETTINGS.items()}, **settings, "workloads": [workload],
+            "history": history}
 
 
 @pytest.mark.parametrize("path", CASES, ids=[os.path.basename(path).removesuffix(".json") for path in CASES])
 def test_case(path):
     with open(path, encoding="utf-8") as f:
-        s = json.load(f)
-    if missing(s):
-        pytest.skip(missing(s))
-    result = run_scenario(s)
-    assert not result["property"], describe(s, result, path)
+        check_passes(json.load(f), path)
 
 
 def test_fixed_seeds(tmp_path):
@@ -34,11 +53,61 @@ def test_fixed_seeds(tmp_path):
     assert failures == 0, "".join(path.read_text() for path in tmp_path.glob("*.txt"))
 
 
-def test_random_scenarios():
-    with Search(os.path.join(build(), "explore"), jobs=3) as search:
-        count, failures = search.run(search.new_scenarios(10, choose_seed()))
-    print(search.coverage())
-    assert count > 0 and failures == 0
+@pytest.mark.parametrize("seed", SEEDS)
+def test_generated_scenario(seed):
+    check_passes(scenario.generate(seed))
+
+
+@pytest.mark.parametrize("workload", ["postgresql", "mariadb", "mirror"])
+def test_a_second_failover_is_demanded_once_the_replica_is_current(workload, monkeypatch):
+    monkeypatch.setattr("explore.trial.CATCH_UP_TIME", REDUNDANCY_TIME)  # The former primary may need a full copy.
+    result = check_passes(plain_scenario(workload, POWER_CUT, POWER_CUT))
+    assert result["demanded"] == [True] * 4, result["story"]
+
+
+# Each of these breaks the setup without the explorer's knowledge.
+
+def asynchronous_commits(monkeypatch):
+    monkeypatch.setenv("PGOPTIONS", "-c synchronous_commit=local")
+
+
+def no_arbiter(monkeypatch):
+    monkeypatch.setattr(Site, "arbiter_text", lambda site: "")
+
+
+def no_check(monkeypatch):
+    monkeypatch.setattr(Process, "check", lambda workload, settings: "")
+
+
+def no_restart(monkeypatch):
+    compose = Site.compose
+    monkeypatch.setattr(Site, "compose", lambda site: compose(site).replace("on-failure = restart", "on-failure = stop"))
+
+
+def firewall_on_beta(monkeypatch):
+    rules = "table inet lab { chain input { type filter hook input priority 0; tcp dport %d drop; }; }" % Process.port
+    monkeypatch.setattr(Process, "boot", lambda workload, server: server.name == "beta" and server.machine.run("nft", rules))
+
+
+BROKEN = [
+    ("safety", asynchronous_commits, plain_scenario("postgresql", POWER_CUT), "are lost"),
+    ("safety", no_arbiter, plain_scenario("process", ("partition", "owner", "both ways", 15)), "two nodes answered"),
+    ("availability", no_restart, plain_scenario("process", ("crash", "owner", "killed", "judge")), "of the last event"),
+    ("recovery", no_restart, plain_scenario("process", ("crash", "owner", "killed", 0)), "not served after the last fault"),
+    ("truth", no_check, plain_scenario("process", ("hang", "owner", None, 120), check="default"), "but health is"),
+    ("truth", firewall_on_beta, plain_scenario("process", failback="auto"), "although health was OK"),
+    ("planned", firewall_on_beta, plain_scenario("process", ("move", "other", None, 0), failback="auto"), "'move' exited with 0"),
+]
+
+
+@pytest.mark.parametrize("name, sabotage, s, text", BROKEN, ids=["%s-%s" % (row[0], row[1].__name__) for row in BROKEN])
+def test_a_broken_setup_is_reported(monkeypatch, name, sabotage, s, text):
+    sabotage(monkeypatch)
+    if sabotage is not no_check:  # On a busy computer, the rule about 30 s of outage could report the fault first.
+        monkeypatch.setattr("explore.trial.TRUTH_TIME", 600)
+    result = run_or_skip(s)
+    print(result["text"])
+    assert result["property"] == name and text in result["text"], "%(property)s: %(text)s\n%(story)s" % result
 
 
 def test_a_seed_determines_a_valid_scenario_whose_actions_all_end():

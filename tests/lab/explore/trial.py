@@ -5,7 +5,6 @@ import time
 
 from lab import Lab, now
 from lab.health_rule import is_healthy
-from lab.tools import ROOT
 
 from .expectation import Expectation
 from .faults import ACTIONS
@@ -15,7 +14,11 @@ RECOVERY_TIME = 60
 REDUNDANCY_TIME = 120
 TRUTH_TIME = 30
 OK_TIME = 60
+SETTLE_TIME = 10  # for haven to learn what the servers show
+CATCH_UP_TIME = 40
 TICK = 0.5
+# The states in which haven may wait for an operator after all faults have ended and all commands have been undone.
+OPERATOR_CODES = {"release-unconfirmed", "waiting-for-latest-data", "data-in-doubt", "waiting-for-files", "mirror-diverged"}
 
 
 class Violation(Exception):
@@ -24,21 +27,14 @@ class Violation(Exception):
         self.name = name
 
 
-def operator_codes():
-    """The states in which haven may wait for an operator."""
-    with open(ROOT + "/docs/troubleshooting.md", encoding="utf-8") as f:
-        table = f.read().split("## haven waits for an operator")[1].split("\n## ")[0]
-    codes = {code for cell in re.findall(r"(?m)^\| (`.*?) \|", table) for code in re.findall("`(.*?)`", cell)}
-    return codes - {"marked-failed", "no-eligible-node"}  # no scenario asks for these once its commands are undone
-
-
 class Trial:
     def __init__(self, site):
         self.site, self.s, self.expect = site, site.s, Expectation(site)
         self.actions, self.loss_accepted = [], False
         self.excused = {workload: set() for workload in site.workloads}  # the writes that were lost where that is allowed
         self.changed_at = self.critical_at = self.observed_at = now()
-        self.ok_since = None
+        self.ok_since = self.current_since = None
+        self.demanded = []  # whether service was demanded, for each group in each judged step
 
     # waiting
 
@@ -47,10 +43,11 @@ class Trial:
         self.site.attend()
         if now() > self.observed_at + 2:
             self.observe()
+            self.observe_replicas()
 
-    def wait(self, condition, seconds):
+    def wait(self, condition, seconds, start=None):
         """Returns whether the condition came true in time. A busy computer gets up to twice as long."""
-        start = now()
+        start = start or now()
         while not condition():
             if now() - start - min(self.site.lab.late.between(start, now()), seconds) > seconds:
                 return False
@@ -65,6 +62,14 @@ class Trial:
 
     def unserved(self, workloads=None):
         return [w for w in (self.site.workloads if workloads is None else workloads) if not self.site.clients[w].is_served(self.changed_at)]
+
+    def require_service(self, name, workloads, text, is_demanded=lambda workload: True):
+        """Each group must be served within its own bound."""
+        start = now()
+        for workload in sorted(workloads, key=self.expect.bound):
+            bound = self.expect.bound(workload)
+            if not self.wait(lambda: not is_demanded(workload) or not self.unserved([workload]), bound, start):
+                self.fail(name, [workload], "not served within %d s %s" % (bound, text))
 
     def fail(self, name, workloads, text):
         raise Violation(name, "%s: %s (%s)" % (", ".join(w.name for w in workloads), text, self.site.clients[workloads[0]].error))
@@ -90,23 +95,34 @@ class Trial:
         """If health is OK, a power cut of the active node ends in a working service. A fault must be 60 s old."""
         workloads = [w for w in self.site.workloads if not w.needs_fencing or self.s["arbiter"] == "fence"]
         cut = self.begin({"do": "power", "id": -1, "on": "owner", "group": 0, "variant": 0})
-        if not self.wait(lambda: not self.unserved(workloads), max(map(self.expect.bound, self.site.workloads))):
-            self.fail("truth", self.unserved(workloads) or workloads,
-                      "health was OK, but the service did not survive a power cut of " + cut.nodes[0])
+        self.require_service("truth", workloads, "of a power cut of %s, although health was OK" % cut.nodes[0])
         self.end(-1)
         self.recover()
         self.check_all_writes()
 
     # availability
 
+    def has_current_replicas(self):
+        try:
+            return not self.unserved() and all(client.call(w.has_current_replicas) for w, client in self.site.clients.items())
+        except OSError:
+            return False
+
+    def observe_replicas(self):
+        """Earlier faults are no excuse once the servers have shown current replicas for a while."""
+        is_current = self.expect.recent and self.expect.can_settle() and self.has_current_replicas()
+        since = self.current_since = max(self.current_since or now(), self.changed_at) if is_current else None
+        if since and now() - since - self.site.lab.late.between(since, now()) > SETTLE_TIME:
+            if not any(map(self.is_fencing_suspended, self.site.statuses().values())):
+                self.site.note("the replicas are current")
+                self.expect.recent.clear()
+
     def check_availability(self):
-        def expected():
-            return [w for w in self.site.workloads if self.expect.must_serve(w)]
-        bound = max(map(self.expect.bound, self.site.workloads))
-        self.site.note("must be served: " + (", ".join(w.name for w in expected()) or "nothing"))
+        expected = list(filter(self.expect.must_serve, self.site.workloads))
+        self.demanded += [w in expected for w in self.site.workloads]
+        self.site.note("must be served: " + (", ".join(w.name for w in expected) or "nothing"))
         self.pause(3)
-        if not self.wait(lambda: not self.unserved(expected()), bound):
-            self.fail("availability", self.unserved(expected()) or self.site.workloads, "not served within %d s" % bound)
+        self.require_service("availability", self.site.workloads, "of the last event", self.expect.must_serve)
         # An outage lasts until the status has had time to show it, and haven to give up.
         self.wait(lambda: not self.unserved() or now() > self.changed_at + TRUTH_TIME + 8, TRUTH_TIME + 8)
 
@@ -114,10 +130,9 @@ class Trial:
 
     def follow_remedies(self):
         """Runs the commands that the status prints for a listed reason. Returns whether there are any."""
-        codes = operator_codes()
         for name, status in self.site.statuses().items():
-            texts = [g["text"] for g in status["groups"] if g["code"] in codes]
-            texts += [p["remedy"] for p in status["problems"] if p["code"] in codes]
+            texts = [g["text"] for g in status["groups"] if g["code"] in OPERATOR_CODES]
+            texts += [p["remedy"] for p in status["problems"] if p["code"] in OPERATOR_CODES]
             for command in re.findall(r"'haven ((?:move|files) [^']*--accept-loss[^']*|confirm-off \w+)'", " ".join(texts))[:1]:
                 self.loss_accepted |= "--accept-loss" in command
                 if self.site.haven(*command.split(), *["--yes"] * command.startswith("confirm-off"), node=name) == 0:
@@ -173,6 +188,7 @@ class Trial:
         self.loss_accepted = False
         if not any(map(self.is_fencing_suspended, self.site.statuses().values())):
             self.expect.history.clear()
+            self.expect.recent.clear()
 
     # safety
 
@@ -227,7 +243,7 @@ class Trial:
         is_settled = now() > self.changed_at + 3 and all(map(self.expect.must_serve, served))
         site.active[step["id"]] = action
         self.actions.append(action)
-        self.expect.history.append(action)
+        self.expect.record(action)
         action.begin()
         self.changed_at = now()
         if action.is_command and action.status is not None and is_settled:
@@ -238,9 +254,7 @@ class Trial:
         """A command leaves the groups running, or stopped as asked. One that fails has changed nothing."""
         if action.name == "stop" or self.expect.lasting("stop", "maintenance"):
             return
-        if not self.wait(lambda: not self.unserved(served), max(map(self.expect.bound, self.site.workloads))):
-            self.fail("planned", self.unserved(served) or list(served),
-                      "'%s' exited with %d, and left an outage" % (action.name, action.status))
+        self.require_service("planned", served, "after '%s' exited with %d" % (action.name, action.status))
         if action.status != 0 and not self.wait(lambda: self.site.configuration_files() == files, RECOVERY_TIME):
             lines = {line for a, b in zip(files, self.site.configuration_files()) for line in set(a.splitlines()) ^ set(b.splitlines())}
             raise Violation("planned", "'%s' failed, but has changed the configuration: %r" % (action.name, sorted(lines)))
@@ -248,7 +262,8 @@ class Trial:
     def end(self, key):
         action = self.site.active.pop(key)
         self.site.note("END %s on %s" % (action.name, ", ".join(action.nodes) or "-"))
-        self.expect.history += [action] * (action.name == "disk-failure")
+        if action.name == "disk-failure":
+            self.expect.record(action)
         action.end()
         self.site.attend()
         self.changed_at = now()
@@ -256,10 +271,12 @@ class Trial:
     def run(self):
         self.site.start()
         self.calm_down()
-        for step in self.s["history"]:
+        for previous, step in zip([{}] + self.s["history"], self.s["history"]):
             if "calm" in step:
                 self.calm_down()
                 continue
+            if "do" in step and previous.get("wait") == "judge":  # The other waits let a fault meet a cluster that is still recovering.
+                self.wait(lambda: not self.expect.recent or not self.expect.can_settle(), CATCH_UP_TIME)
             self.begin(step) if "do" in step else self.end(step["end"])
             self.check_availability() if step["wait"] == "judge" else self.pause(step["wait"])
             self.check_safety()
@@ -285,12 +302,15 @@ class Trial:
 
 
 def run_scenario(s, product=None):
-    """Returns {"property", "text", "story"}. The property is None if the scenario passed, and "lab" if it could not be run."""
+    """Returns {"property", "text", "story"}. The property is None if the scenario passed, and "lab" if it could not be run.
+    A scenario that passed also has "demanded"; see Trial."""
     with Lab(memory=True) as lab:
         site = Site(lab, s, product)
         try:
-            Trial(site).run()
-            return {"property": None, "text": "", "story": ""}
+            trial = Trial(site)
+            trial.run()
+            return {"property": None, "text": "%d of %d judgments excused" % (trial.demanded.count(False), len(trial.demanded)),
+                    "story": site.story(), "demanded": trial.demanded}
         except Violation as violation:
             return {"property": violation.name, "text": str(violation), "story": site.story()}
         except (AssertionError, OSError, RuntimeError) as error:

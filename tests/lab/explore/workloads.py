@@ -1,4 +1,5 @@
 """What a group runs: its files, its part of the configuration, and the requests of its client."""
+import contextlib
 import functools
 import os
 import shutil
@@ -56,6 +57,10 @@ class Workload:
 
     def pids(self, machine):
         return machine.pids(self.program)
+
+    def has_current_replicas(self):
+        """Asks the servers, not haven. Called on the client's network while the client is served; may raise OSError."""
+        return True
 
     def request(self, line):
         with socket.create_connection((self.address, self.port), TIMEOUT) as connection:
@@ -155,6 +160,10 @@ class Mirror(Process):
 
     def resources(self):
         return "".join("mirror %s { }\n    " % directory for directory in self.directories.split()) + super().resources()
+
+    def has_current_replicas(self):
+        _, number = self.site.clients[self].acks[-10:][0]  # about two seconds old
+        return all(os.path.exists(machine.path("%s/%d" % (self.directories.split()[0], number))) for machine in self.site.c.machines())
 
 
 class TwoMirrors(Mirror):
@@ -262,6 +271,15 @@ class Database(Workload):
             self.connection = None
             raise OSError(str(error).strip()) from error
 
+    def query(self, statement):
+        try:
+            with contextlib.closing(self.engine.connect()) as session:
+                cursor = session.cursor()
+                cursor.execute(statement)
+                return cursor.fetchall()
+        except self.engine.errors as error:
+            raise OSError(str(error).strip()) from error
+
     def begin_transaction(self):
         """Returns a session with an uncommitted write, or None."""
         try:
@@ -290,6 +308,10 @@ class PostgreSQL(Database):
             with open(os.path.join(path, name), "a", encoding="ascii") as f:
                 f.write(text)
 
+    def has_current_replicas(self):
+        replicas = self.query("select pid from pg_stat_replication where state = 'streaming' and sync_state in ('sync', 'quorum')")
+        return len(replicas) == len(self.site.names) - 1
+
 
 class MariaDB(Database):
     name, program, user, port, client = "mariadb", "mariadbd", "mysql", 3306, "app"
@@ -306,6 +328,11 @@ class MariaDB(Database):
         super().install(server, is_first)
         server.sh("rm -f /etc/mysql/my.cnf")
         server.write("/etc/mysql/my.cnf", "\n".join(["[mariadbd]", "socket=/run/mariadb/socket", "tmpdir=/run/mariadb", *self.OPTIONS, ""]))
+
+    def has_current_replicas(self):
+        """Commits succeed although they wait for a replica."""
+        status = dict(self.query("show global status like 'Rpl_semi_sync_%_status'"))
+        return "ON" in (status.get("Rpl_semi_sync_master_status"), status.get("Rpl_semi_sync_source_status"))
 
 
 class MySQL(MariaDB):
@@ -359,6 +386,9 @@ class Redis(Workload):
 
     def read(self):
         return {int(line) for line in self.command("KEYS *") if line.isdigit()}
+
+    def has_current_replicas(self):
+        return sum("state=online" in line for line in self.command("INFO replication")) == len(self.site.names) - 1
 
 
 WORKLOADS = {kind.name: kind for kind in
