@@ -593,6 +593,9 @@ primary lacks. haven compares the GTID sets before a replica connects, and then 
 haven saves these transactions in _unreplicated-TIME_, which *mysqlbinlog* reads, and the next full copy may then delete the old data. If
 the binary log is encrypted, haven keeps the old data instead. Every replica also takes a full copy after *--accept-loss*.
 
+A replica that lacks a transaction of the primary's *gtid_purged* is not synchronous, and takes a full copy. The same holds for all replicas
+when the Performance Schema shows that a dump of *mysqldump* has been loaded with *sql_log_bin* = 0. Other such writes are not detected.
+
 A full copy uses the clone plugin, and needs about 100 MB for a temporary server. With *synchronous-strict*, commits that wait for a replica
 would block its copy. haven then disconnects all clients once, and holds a global read lock until the copy has ended.
 

@@ -179,6 +179,7 @@ void mysqld_print_changes(struct data_context *d, const struct maria_file_option
                 printf("haven removes these variables from %s, because they would override its options: %s\n",
                        path, text_sanitize(persisted.overriding));
         printf("haven removes the server's own replication settings (CHANGE REPLICATION SOURCE), if it has any\n");
+        printf("haven enables GTIDs, so run mysqldump with --set-gtid-purged=OFF; otherwise a loaded dump is not replicated\n");
         printf("haven creates the accounts " MARIA_SYNC_USER_PREFIX "NODE, " MARIA_ASYNC_USER_PREFIX
                "NODE and " MYSQLD_CLONE_USER
                " (only the nodes can use them), and the account '%s'@'localhost' if it does not exist\n",

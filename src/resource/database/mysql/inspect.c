@@ -55,7 +55,10 @@ static bool store_variables(struct mysqld_engine *y, MYSQL_RES *result, MYSQL_RO
         mysqld_gtids_clear(&y->executed);
         y->executed_known = add_gtids(&y->base, &y->executed, maria_column_value(result, row, "executed"));
         now->binlog_pos = now->current_pos = mysqld_position_of(&y->executed);
-        return y->executed_known;
+        /* SET GTID_PURGED adds transactions for which no commit has waited (replication rule K1). */
+        return y->executed_known &&
+               (!now->is_primary ||
+                add_gtids(&y->base, &y->sync_start, maria_column_value(result, row, "purged")));
 }
 
 bool mysqld_query_variables(struct data_context *d)
@@ -73,7 +76,7 @@ bool mysqld_query_variables(struct data_context *d)
         auto_free_result MYSQL_RES *result =
                 maria_query(&y->base,
                             "select @@global.read_only as read_only, @@global.super_read_only as super,"
-                            " @@global.gtid_executed as executed%s",
+                            " @@global.gtid_executed as executed, @@global.gtid_purged as purged%s",
                             y->base.state.managed ? managed : "");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 

@@ -128,6 +128,7 @@ void mysqld_handle_peer_result(struct data_context *d, struct maria_peer *p, MYS
 
 /* primary.c */
 enum data_step_result mysqld_promote(struct data_context *d);
+enum data_step_result mysqld_serve(struct data_context *d);
 bool mysqld_record_sync_start(struct data_context *d);
 bool mysqld_has_reached_sync_start(const struct data_context *d, uint8_t node);
 

@@ -12,6 +12,26 @@
 #define ERROR_CANNOT_SEND_BINLOG 13114
 #define RECEIVER_FAILURES_MAX    3
 #define RECEIVER_RETRY_MS        2000
+#define TRANSIT_MAX_MS           10000
+
+/* Returns true if the primary has transactions that are not in its binary log, and that this replica will never receive.
+ * SET GTID_PURGED creates such transactions without disturbing a connected receiver. A log that has just been purged
+ * can still be in transit, but not to a synchronous replica. */
+static bool lacks_purged_transactions(struct data_context *d)
+{
+        static uint64_t last_missing, since;
+        const struct mysqld_engine *y = mysqld_get_engine(d);
+
+        /* The local set must not be older than the primary's. */
+        if (!mysqld_gtids_include(&y->received, &y->primary.purged) && !mysqld_query_replication(d))
+                return false;
+        uint64_t missing = mysqld_gtids_count_missing(&y->received, &y->primary.purged, "");
+        if (missing != last_missing)
+                since = data_now_ms();
+        last_missing = missing;
+        return missing > 0 && (!y->base.state.slave.io_connected || d->desired.mark ||
+                               data_now_ms() >= since + TRANSIT_MAX_MS);
+}
 
 /* Sets `clone_reason` if the replica cannot follow the primary. */
 static void compare_with_primary(struct data_context *d)
@@ -23,16 +43,18 @@ static void compare_with_primary(struct data_context *d)
         char *why = m->clone_reason;
 
         if (mysqld_gtids_count_missing(&y->received, &y->primary.purged, MYSQLD_HISTORY_UUID_PREFIX) > 0) {
-                text_format(why, DATA_TEXT_SIZE,
-                            "the data on %s was chosen by an operator, or was used outside haven", owner);
+                text_format(
+                        why, DATA_TEXT_SIZE,
+                        "the data on %s was chosen by an operator, was used outside haven, or was loaded without the binary log",
+                        owner);
                 m->tables_differ = true;
         } else if (y->primary.diverged_pid == m->state.pid) {
                 text_format(why, DATA_TEXT_SIZE,
                             "this node has transactions that %s lacks, and MySQL cannot roll them back",
                             owner);
-        } else if (!s->io_connected && !mysqld_gtids_include(&y->received, &y->primary.purged)) {
+        } else if (lacks_purged_transactions(d)) {
                 text_format(why, DATA_TEXT_SIZE,
-                            "the binary log of %s no longer has transactions that this replica needs", owner);
+                            "the binary log of %s lacks transactions that this replica needs", owner);
         } else if (s->filter != NULL && s->sql_running) {
                 text_format(
                         why, DATA_TEXT_SIZE,
