@@ -79,8 +79,8 @@ A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the 
 	With *yes*, haven only reports a server that needs a restart after a package upgrade. See *Package upgrades*. Default: no.
 
 *start-timeout* = _TIME_
-	Time allowed for the server to accept writes as the primary. It also limits a switchover's wait for the replica. Range: 1s to 1h.
-	Default: 1m.
+	Time allowed for the server to accept writes as the primary. It also limits a switchover's wait for the replica. A server is not
+	killed for exceeding it; see *Slow start*. Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
 	Time allowed for the resource to stop. Range: 1s to 1h. Default: 1m.
@@ -280,6 +280,14 @@ Commits also wait at the first start and after each move, until the new primary 
 A waiting transaction can take effect even if its client cancels it or disconnects. With MariaDB, a commit could wait forever: its locks can
 block the copy to a new replica, and a replica never confirms what it received before it became synchronous. haven then disconnects the
 primary's clients, and logs an event.
+
+## Slow start
+
+haven does not kill a server that is slow to start, to recover or to upgrade its data. After *start-timeout*, *haven health* reports
+*data-server-failing*, and a synchronous replica takes over if there is one. Otherwise the group starts when the server is ready.
+
+A stop of the group or of havend waits for a starting MariaDB or MySQL server, and *stop-timeout* begins afterwards. PostgreSQL is asked
+for a fast shutdown, without a time limit. *haven database adopt* also waits. To end a start that makes no progress, kill the server.
 
 ## Hung primary
 

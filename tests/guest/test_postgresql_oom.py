@@ -17,7 +17,7 @@ def test_only_the_postmaster_is_protected(lab, guest):
     data = os.path.join(lab.directory, "data")
     run("install", "-d", "-o", "postgres", data)
     run("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "env", "-C", "/", PROGRAMS + "/initdb", "--no-sync", data)
-    section = "postgresql main { data = %s  programs = %s  start-timeout = 5m }" % (data, PROGRAMS)
+    section = "postgresql main { data = %s  programs = %s }" % (data, PROGRAMS)
     # A guest is slow to load a large program for the first time.
     prepare = "install -d -o postgres /run/postgresql; %s/postgres --version" % PROGRAMS
     alpha = guest("alpha", memory=512)

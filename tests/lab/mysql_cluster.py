@@ -42,7 +42,7 @@ def make_cluster(lab, nodes=2, settings="", options=None, contents=mysql_servers
             mysql_servers.install_keys(machine, DATA)
         machine.run("sync", "-f", "/mnt", "/var/log")
     witness = Witness(lab) if nodes == 2 else None
-    resource = "mysql main { data = %s  programs = %s  start-timeout = 3m  %s }" % (DATA, mysql_servers.PROGRAMS, settings)
+    resource = "mysql main { data = %s  programs = %s  %s }" % (DATA, mysql_servers.PROGRAMS, settings)
     c = Cluster(lab, names, timing=timing, arbiter=witness.arbiter() if witness else "none", service=None,
                 groups=[group_text(GROUP, names, lab.floating(), failback="manual", first=resource)])
     for node in c.nodes.values():

@@ -21,7 +21,6 @@
 /* A replica must be ready for this long before that is reported, because the cluster may be about to remove
  * it from the synchronous set. */
 #define READY_DEBOUNCE_MS 1000
-#define START_TIMEOUT_S   300 /* For the trial start of adopted data, unless start-timeout is set. */
 
 /* The `haven database` request that is waiting to be handled. Its ID is 0 if there is none. */
 static struct data_operation_request pending_request;
@@ -38,7 +37,7 @@ static struct {
          * normal steps of the main loop do the rest. */
         bool acted;
         unsigned failures;
-        uint64_t trial_began; /* When adopt began its trial start of the server; 0 if not yet. */
+        bool trial_began; /* Adopt has begun its trial start of the server. */
 } current_op;
 
 static bool is_operation_running(enum data_operation operation)
@@ -215,15 +214,12 @@ static void step_pause_operation(struct data_context *d, enum data_replay_state 
  * data remains the group's data if the server cannot start. */
 static enum data_step_result try_adopted_data(struct data_context *d)
 {
-        uint32_t limit = d->settings.start_timeout != 0 ? d->settings.start_timeout : START_TIMEOUT_S;
         uint8_t owner = d->desired.owner;
 
         d->desired.owner = DATA_NO_NODE; /* The server must not be configured to replicate. */
         enum data_step_result step = d->engine->operations->adopt_try_start(d);
         d->desired.owner = owner;
-        if (step != DATA_STEP_PENDING || data_now_ms() < current_op.trial_began + limit * UINT64_C(1000))
-                return step;
-        return data_fail_step(d, "the server did not start within %u s (start-timeout); see its log", limit);
+        return step;
 }
 
 static enum data_step_result run_adopt_step(struct data_context *d)
@@ -237,7 +233,7 @@ static enum data_step_result run_adopt_step(struct data_context *d)
                 finish_operation_if(d->engine->step_to_shutdown(d) == DATA_STEP_DONE &&
                                     d->observed.data >= DATA_REPLICA_UNVERIFIED &&
                                     d->previous.data == d->observed.data);
-        } else if (current_op.trial_began != 0) {
+        } else if (current_op.trial_began) {
                 step = try_adopted_data(d);
                 current_op.acted = step == DATA_STEP_DONE;
                 if (current_op.acted)
@@ -246,7 +242,7 @@ static enum data_step_result run_adopt_step(struct data_context *d)
                 d->engine->step_to_shutdown(d);
         } else {
                 step = engine->adopt(d);
-                current_op.trial_began = step == DATA_STEP_DONE ? data_now_ms() : 0;
+                current_op.trial_began = step == DATA_STEP_DONE;
         }
         if (step == DATA_STEP_FAILED)
                 fail_operation(d->observed.text, "");

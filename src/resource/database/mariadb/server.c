@@ -19,7 +19,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define START_TIMEOUT_S   300 /* Allows for crash recovery of a large database. */
+#define START_TIMEOUT_S   300
 #define STOP_TIMEOUT_S    120
 #define START_RETRY_MS    5000
 #define IO_THREAD_EXIT_MS 25
@@ -162,13 +162,22 @@ static bool has_finished_starting(const struct maria_engine *m)
                (m->sql_code != 0 && (m->sql_code < CR_MIN_ERROR || m->sql_code > CR_MAX_ERROR));
 }
 
+/* Returns true if the server has never answered, not even an earlier haven-data process (outside_run.c). Such a server is
+ * not killed: crash recovery would begin again, and an interrupted upgrade can destroy the data. */
+static bool is_starting(struct data_context *d)
+{
+        char path[MARIA_PATH_SIZE];
+
+        return d->observed.role == DATA_ROLE_STARTING && !has_finished_starting(maria_get_engine(d)) &&
+               access(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path), F_OK) == -1;
+}
+
 enum data_step_result maria_wait_for_server(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        /* Choose which duration is compared with the timeout. If the server is unreachable or has never
-         * accepted connections, use the time for which haven's queries have failed. Otherwise use the time
-         * for which the hang probe (hang_detection.h) has been blocked, so that a server that is merely slow
-         * is not killed. */
+        /* Choose which duration is compared with the timeout. If the server is unreachable or has not answered this
+ * process, use the time for which haven's queries have failed. Otherwise use the time for which the hang
+ * probe (hang_detection.h) has been blocked, so that a server that is merely slow is not killed. */
         bool unreachable = m->sql_code == CR_CONNECTION_ERROR ||
                            (d->observed.role == DATA_ROLE_STARTING && !has_finished_starting(m));
         uint64_t waited = unreachable ? d->unresponsive_ms : d->stalled_ms;
@@ -184,6 +193,13 @@ enum data_step_result maria_wait_for_server(struct data_context *d)
         }
         if (maria_handle_disk_full_at_start(d))
                 return DATA_STEP_PENDING;
+        if (is_starting(d)) {
+                if (d->unresponsive_ms > 3000)
+                        data_set_status(
+                                d, "the server has been starting for %llu s; see its log for the progress",
+                                (unsigned long long)d->unresponsive_ms / 1000);
+                return DATA_STEP_PENDING;
+        }
         /* Never kill a primary here. haven-core decides about a hung primary, because it knows whether a
          * replica can take over. */
         if (d->observed.role == DATA_ROLE_PRIMARY ||
@@ -225,7 +241,7 @@ enum data_step_result maria_stop_server(struct data_context *d)
         if (m->state.pid <= 0)
                 return DATA_STEP_DONE;
         if (signaled_pid != m->state.pid && !has_finished_starting(m)) {
-                m->transition_start = m->transition_start == 0 ? now : m->transition_start;
+                m->transition_start = m->transition_start == 0 || is_starting(d) ? now : m->transition_start;
                 data_set_status(d, "waiting for the server to finish starting before shutting it down");
         } else if (signaled_pid != m->state.pid && maria_flavor.shutdown_completes_commit &&
                    m->state.managed && (!m->state.responsive || m->state.semisync_enabled)) {

@@ -316,6 +316,8 @@ void pg_read_pid_file(struct data_context *d)
                 if (line[7] != NULL && strcmp(line[7], "stopping") == 0)
                         r->stopping_since =
                                 pid == was.pid && was.stopping_since ? was.stopping_since : data_now_ms();
+                r->starting = r->stopping_since != 0 ? pid == was.pid && was.starting
+                                                     : line[7] != NULL && strcmp(line[7], "starting") == 0;
                 if (pid != was.pid)
                         watch_server_exit(d, pid);
         } else if (was.pid != 0 && d->wakeup_fd != -1 &&

@@ -61,6 +61,7 @@ struct pg_control_data {
 
 /* The running server, according to postmaster.pid. */
 struct pg_postmaster {
+        bool starting;           /* The server has not finished its start. A shutdown does not change this. */
         pid_t pid;               /* 0 if no server is running on this directory. */
         bool has_orphans;        /* The postmaster has exited, but some of its children have not. */
         uint64_t orphaned_at;    /* When that was first seen; 0 while a single-user server has the data. */
@@ -194,7 +195,7 @@ struct pg_engine {
         PGconn *checkpoint_conn; /* Second connection, for a checkpoint that runs in the background. */
         bool checkpoint_verifies_sync;
 
-        uint8_t primary_at_start; /* The primary at the time that the server was started. */
+        uint8_t primary_at_start; /* The primary for which the starting server is configured. */
         /* When haven started the server; 0 if it did not, or once the server has responded. */
         uint64_t started_at;
         off_t log_start_offset; /* Size of the server's log when haven started the server. */

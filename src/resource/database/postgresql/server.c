@@ -412,7 +412,7 @@ static void wait_for_shutdown(const struct data_context *d)
 /* The function begins with a fast shutdown, which sends all WAL to the connected replicas. That shutdown gets
  * only four fifths of the stop timeout, because haven-core kills all processes when the timeout expires. It
  * is followed by an immediate shutdown and finally by SIGKILL, both of which require crash recovery at the
- * next start. */
+ * next start. A server that was still starting gets as long as it needs. */
 enum data_step_result pg_stop_server(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
@@ -438,7 +438,7 @@ enum data_step_result pg_stop_server(struct data_context *d)
                 data_set_status(d, "shutting down the server");
                 d->observed.answers = 0;
                 wait_for_shutdown(d);
-        } else if (now > pg->stop_started_at + limit) {
+        } else if (now > pg->stop_started_at + limit && !pg->postmaster.starting) {
                 kill(pid, now > pg->stop_started_at + limit + 5000 ? SIGKILL : SIGQUIT);
                 data_set_status(
                         d,

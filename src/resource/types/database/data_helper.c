@@ -120,6 +120,11 @@ static void handle_message(struct data_helper *helper, const char *text, size_t 
                         "%s %s: ignoring an invalid internal message from the helper process haven-data: %s",
                         helper->engine, helper->settings.resource, read.error);
         if (helper->stopping_server) {
+                /* The stop timeout begins when the server has finished its recovery or upgrade. DRBD has no server. */
+                if (message == DATA_MESSAGE_OBSERVED_STATE && read.observed.role == DATA_ROLE_STARTING &&
+                    !helper->settings.disk[0])
+                        loop_timer_set(helper->timer,
+                                       span_add(span_s(helper->settings.stop_timeout), EXIT_TIMEOUT));
                 if (message == DATA_MESSAGE_OBSERVED_STATE && read.observed.role == DATA_ROLE_DOWN &&
                     read.observed.order == build_shutdown_command(helper).order)
                         request_helper_exit(helper);

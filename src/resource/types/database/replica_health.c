@@ -52,6 +52,10 @@ void replica_health_update(struct replica_health *h, const struct data_desired_s
         bool stays_down = is->role == DATA_ROLE_DOWN && want->alone;
 
         h->reported_at = instant_now();
+        if (is->role != DATA_ROLE_STARTING || !is->answers_unknown)
+                h->starting_since = (instant){0};
+        else if (h->starting_since.us == 0)
+                h->starting_since = h->reported_at;
         if (!is->answers_unknown || !is_serving(is))
                 h->unresponsive_since = (instant){0};
         else if (h->unresponsive_since.us == 0)
@@ -109,6 +113,15 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
                                                   h->failure[0] ? h->failure : "the server has failed");
                 p->confirmed =
                         instant_reached(h->last_failed, instant_add(h->first_failed, SERVER_FAILING_AFTER));
+                p->disqualifies = is_replica;
+        } else if (h->starting_since.us != 0 && !view->unresponsive &&
+                   instant_reached(to->now, instant_add(h->starting_since, r->config.start_timeout))) {
+                struct problem *p = problem_raise(
+                        to, &problem_data_server_failing,
+                        "the server has not finished starting within start-timeout; haven lets it continue");
+                problem_set_remedy(
+                        p,
+                        "follow the recovery or upgrade in the server's log on that node; kill the server only if it makes no progress");
                 p->disqualifies = is_replica;
         }
         for (int i = 0; i < DATA_WARNING_COUNT && is_serving(&view->status); i++)

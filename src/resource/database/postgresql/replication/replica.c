@@ -7,6 +7,7 @@
 #include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/replication/history_check.h"
 
+#include <signal.h>
 #include <string.h>
 
 #define DIVERGENCE_CHECK_MS     500
@@ -212,11 +213,14 @@ enum data_step_result pg_demote(struct data_context *d)
             !pg->installing_copy)
                 pg->redundant = pg->diverged = pg->needs_clone = false;
 
-        /* A server that needs the primary's WAL to start must be restarted when the primary changes. */
-        if (!pg->state.responsive && pg->started_at != 0 && !no_primary &&
+        /* A server may need the new primary's WAL to start. A restart would make it repeat its recovery. */
+        if (!pg->state.responsive && pg->started_at != 0 && pg->postmaster.pid != 0 && !no_primary &&
             pg->primary_at_start != d->desired.owner &&
-            data_now_ms() > pg->started_at + PRIMARY_CHANGE_GRACE_MS)
-                pg->needs_restart = true;
+            data_now_ms() > pg->started_at + PRIMARY_CHANGE_GRACE_MS) {
+                pg_history_reset_check_state(d);
+                if (pg_write_replication_conf(d) && kill(pg->postmaster.pid, SIGHUP) == 0)
+                        pg->primary_at_start = d->desired.owner;
+        }
 
         if (pg->state.responsive && pg->state.in_recovery && !pg->state.managed && d->desired.alone) {
                 data_set_status(
