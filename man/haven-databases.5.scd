@@ -311,6 +311,12 @@ over.
 A frozen file system (*fsfreeze*(8)) counts as a hang, so set *hang-timeout* higher than the longest suspension by a snapshot. Commits that
 wait for a replica or a lock do not count. The probe does not cover MariaDB's tables and logs outside the data directory.
 
+## Unreadable files
+
+While haven cannot read one of its files in the data directory, such as _haven.mark_, the state of that copy is unknown. A primary keeps
+serving, and a replica keeps its present connection. haven does not start, promote or replace the copy until the file can be read again.
+*haven health* names the file in *data-promotion-blocked*, or in *data-server-failing* if the server is stopped.
+
 ## Full disk
 
 When less than 24 MB is free for the primary's data or transaction log, haven switches over to a synchronous replica that has enough space,
@@ -693,6 +699,7 @@ _before/haven.redundant_
 The COMMENT of the empty table _mysql.haven_recovery_ is a random ID of 16 hexadecimal digits. haven changes it when a crashed server with
 non-transactional tables becomes the primary. A replica with another ID takes a full copy. MySQL instead gets a GTID whose
 UUID begins with 68617665-6e00 in *gtid_purged*, when data that an operator has chosen, or that was used outside haven, becomes the primary.
+It does the same after a dump has bypassed the binary log.
 
 # EXAMPLES
 

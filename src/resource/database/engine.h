@@ -14,6 +14,7 @@
  * the data matches this node's state file (persistent_state.h). */
 #pragma once
 
+#include "resource/database/file_errors.h"
 #include "resource/database/persistent_state.h"
 #include "resource/database/protocol.h"
 

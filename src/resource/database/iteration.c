@@ -220,6 +220,8 @@ static bool may_cluster_start_without_data(const struct data_context *d)
  * with this node's state file. */
 static void validate_local_data(struct data_context *d)
 {
+        if (data_file_error() != NULL)
+                d->observed.data = d->persistent.unproven ? DATA_REPLICA_STALE : DATA_REPLICA_UNKNOWN;
         d->empty = d->observed.data == DATA_REPLICA_EMPTY;
         if (d->observed.data == DATA_REPLICA_UNVERIFIED)
                 d->observed.data = data_marker_validate(&d->settings, &d->persistent);
@@ -246,7 +248,8 @@ static void update_data_marker_file(struct data_context *d)
         bool newer = epoch_compare(w->epoch, d->persistent.epoch) > 0 ||
                      (epoch_equal(w->epoch, d->persistent.epoch) && w->serial > d->persistent.serial);
 
-        if (!d->has_desired || d->empty || d->observed.data < DATA_REPLICA_UNVERIFIED)
+        if (!d->has_desired || d->empty || data_file_error() != NULL ||
+            d->observed.data < DATA_REPLICA_UNVERIFIED)
                 return;
         /* Data that the cluster has just chosen gets its marker with the promotion. An earlier marker would
          * make it look like a replica's data, which must never have belonged to a primary. */
@@ -387,6 +390,12 @@ static enum data_step_result step_toward_goal(struct data_context *d)
                         "the server is stopped; haven does not start it in maintenance mode; to let haven start it, run 'haven maintenance off'");
                 return DATA_STEP_DONE;
         }
+        /* A server that may accept writes must still be managed or demoted. */
+        if (data_file_error() != NULL && w->goal != DATA_GOAL_DOWN && d->observed.role != DATA_ROLE_PRIMARY &&
+            !d->promoting) {
+                data_set_status(d, "%s", data_file_error());
+                return d->observed.role == DATA_ROLE_DOWN ? DATA_STEP_FAILED : DATA_STEP_PENDING;
+        }
         switch (w->goal) {
         case DATA_GOAL_PRIMARY: return step_as_primary(d);
         case DATA_GOAL_DOWN: return d->engine->step_to_shutdown(d);
@@ -506,6 +515,7 @@ uint32_t data_run_iteration(struct data_context *d)
 
         data_hang_kill_if_requested(d);
         data_reap_children(d);
+        data_file_recheck();
         inspect_server(d);
         d->observed.order = order;
         d->observed.full =
@@ -525,6 +535,8 @@ uint32_t data_run_iteration(struct data_context *d)
         enum data_step_result step = data_operation_step(d, step_toward_goal);
         if (step == DATA_STEP_FAILED)
                 d->observed.role = DATA_ROLE_FAILED;
+        if (data_file_error() != NULL)
+                data_set_warning(d, DATA_WARN_CANNOT_BE_PRIMARY, data_file_error());
         data_hang_set_status(d);
         send_observed_state(d);
         uint32_t pause = next_iteration_delay(d, step);

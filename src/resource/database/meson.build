@@ -1,5 +1,5 @@
 # The protocol between haven-core and haven-data.
-data_ipc_lib = static_library('data_ipc', 'operation_protocol.c', 'persistent_state.c', 'protocol.c',
+data_ipc_lib = static_library('data_ipc', 'file_errors.c', 'operation_protocol.c', 'persistent_state.c', 'protocol.c',
                                dependencies: [base, cluster, jansson], include_directories: inc)
 data_ipc = declare_dependency(link_with: data_ipc_lib, dependencies: [base, cluster, jansson], include_directories: inc)
 

@@ -7,6 +7,7 @@
 #include "base/json_map.h"
 #include "base/path.h"
 #include "base/text.h"
+#include "resource/database/file_errors.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -190,8 +191,11 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
         struct epoch epoch = {0};
         json_auto_t *json = NULL;
 
-        if (load_json_file(PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data), &json) != 0)
-                return DATA_REPLICA_STALE;
+        const char *path = PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data);
+        int r = load_json_file(path, &json);
+        if (r != 0)
+                return !m->unproven && r != -EBADMSG && data_file_note_error(path, r) ? DATA_REPLICA_UNKNOWN
+                                                                                      : DATA_REPLICA_STALE;
         if (json == NULL)
                 return data_state_node_ever_had_data(m) ? DATA_REPLICA_STALE : DATA_REPLICA_UNVERIFIED;
         uint32_t serial = 0;

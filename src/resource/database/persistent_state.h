@@ -60,7 +60,8 @@ bool data_state_node_ever_had_data(const struct data_persistent_state *m);
 
 /* Classifies existing data as DATA_REPLICA_UNVERIFIED, DATA_REPLICA_VERIFIED or DATA_REPLICA_STALE, by
  * comparing the marker file in the data directory with this node's state file. A marker without a record in
- * the state file, as after `haven init`, proves nothing and yields DATA_REPLICA_UNVERIFIED. */
+ * the state file, as after `haven init`, proves nothing and yields DATA_REPLICA_UNVERIFIED. An unreadable
+ * marker yields DATA_REPLICA_UNKNOWN (file_errors.h). */
 enum data_replica_state data_marker_validate(const struct data_settings *s,
                                              const struct data_persistent_state *m);
 /* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both

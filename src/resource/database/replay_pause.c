@@ -66,9 +66,9 @@ static void load_pause_state(const struct data_context *d)
         int active, requested, at = 0;
         long long until;
 
-        pause_state.loaded = true;
-        if (file_read(pause_file_path(d, path), text, sizeof(text) - 1) <= 0 ||
-            sscanf(text, "%d %d %23s %lld %n", &active, &requested, epoch, &until, &at) != 4 ||
+        ssize_t n = file_read(pause_file_path(d, path), text, sizeof(text) - 1);
+        pause_state.loaded = !data_file_note_error(path, n);
+        if (n <= 0 || sscanf(text, "%d %d %23s %lld %n", &active, &requested, epoch, &until, &at) != 4 ||
             data_epoch_parse(epoch, &pause_state.epoch) != 0)
                 return;
         pause_state.active = active != 0;
@@ -132,7 +132,7 @@ void data_pause_update(struct data_context *d, enum data_replay_state replay)
 {
         if (!pause_state.loaded)
                 load_pause_state(d);
-        if (!pause_state.active && is_paused_by_operator(d, replay))
+        if (pause_state.loaded && !pause_state.active && is_paused_by_operator(d, replay))
                 begin_pause(d);
         if (replay != DATA_REPLAY_UNKNOWN)
                 pause_state.runs = replay == DATA_REPLAY_RUNNING;

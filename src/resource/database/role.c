@@ -7,8 +7,11 @@
 
 bool data_role_enter_epoch(struct data_context *d)
 {
+        if (data_file_error() != NULL && d->observed.role != DATA_ROLE_PRIMARY) {
+                data_set_status(d, "%s", data_file_error());
+                return false;
+        }
         int r = data_begin_primary_epoch(d);
-
         if (r != 0)
                 data_set_status(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,
                                 DATA_MARKER_FILE, data_error_text(-r));

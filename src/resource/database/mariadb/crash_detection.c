@@ -23,6 +23,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/log.h"
 #include "base/parse.h"
 #include "base/text.h"
 
@@ -57,6 +58,17 @@ static int create_marker_file(const struct data_settings *s, const char *name)
         return r != 0 ? r : file_sync(s->data);
 }
 
+int maria_remove_private_file(const struct data_settings *s, const char *name)
+{
+        char path[MARIA_PATH_SIZE];
+        /* The file may be missing because an earlier call has failed after deleting it. */
+        int r = unlink(maria_private_path(s, name, path)) == 0 || errno == ENOENT
+                        ? directory_sync_parent(path)
+                        : -errno;
+
+        return r == -ENOENT ? 0 : r;
+}
+
 static const char *format_running_marker(char name[static 32])
 {
         char boot[MARIA_BOOT_ID_SIZE];
@@ -74,7 +86,7 @@ static bool find_previous_boot_markers(const struct data_settings *s, bool remov
         bool found = false;
 
         if (dir == NULL)
-                return errno != ENOENT;
+                return data_file_note_error(path, -errno);
         format_running_marker(current);
         for (const struct dirent *e; (e = directory_next(dir));) {
                 if (!text_starts_with(e->d_name, RUNNING_MARKER_PREFIX) || strcmp(e->d_name, current) == 0)
@@ -94,7 +106,7 @@ static bool may_have_crashed(const struct data_settings *s)
         char path[MARIA_PATH_SIZE];
 
         return maria_data_belongs_to_group(s) && !maria_clone_needs_position(s) &&
-               access(maria_private_path(s, STOPPED_MARKER, path), F_OK) == -1;
+               !data_file_may_exist(maria_private_path(s, STOPPED_MARKER, path));
 }
 
 void maria_read_binlog_end(struct data_context *d)
@@ -131,8 +143,11 @@ void maria_record_clean_stop(struct data_context *d)
                       O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return;
-        if (syncfs(fd) == 0 && rename(path, maria_private_path(&d->settings, STOPPED_MARKER, stopped)) == 0)
-                (void)file_sync(maria_private_path(&d->settings, "", path));
+        /* Without the marker "stopped", the next boot treats the shutdown as a crash. */
+        if (syncfs(fd) == -1)
+                log_warning("cannot sync %s: %s", d->settings.data, strerror(errno));
+        else if (rename(path, maria_private_path(&d->settings, STOPPED_MARKER, stopped)) == 0)
+                data_file_sync_parent_or_log(stopped);
         close(fd);
 }
 
@@ -154,7 +169,7 @@ void maria_scan_nontransactional_tables(struct data_context *d, bool now)
 int maria_record_server_start(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE], name[32];
+        char name[32];
         int r = 0;
 
         maria_scan_nontransactional_tables(d, true);
@@ -164,9 +179,10 @@ int maria_record_server_start(struct data_context *d)
                  * crash, not because the earlier copies were faulty. */
                 m->recent_clones = 0;
         }
-        unlink(maria_private_path(&d->settings, STOPPED_MARKER, path));
-        if (unlink(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path)) == 0)
-                (void)file_sync(maria_private_path(&d->settings, "", path));
+        if (r == 0)
+                r = maria_remove_private_file(&d->settings, STOPPED_MARKER);
+        if (r == 0)
+                r = maria_remove_private_file(&d->settings, MARIA_LAST_RUN_FILE);
         if (r == 0)
                 r = create_marker_file(&d->settings, format_running_marker(name));
         if (r == 0)
@@ -178,7 +194,7 @@ bool maria_has_crashed_tables(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
 
-        return access(maria_private_path(s, CRASHED_MARKER, path), F_OK) == 0 || errno != ENOENT;
+        return data_file_may_exist(maria_private_path(s, CRASHED_MARKER, path));
 }
 
 void maria_remove_recovery_markers(const struct data_settings *s)
@@ -189,7 +205,7 @@ void maria_remove_recovery_markers(const struct data_settings *s)
         unlink(maria_private_path(s, CRASHED_MARKER, path));
         unlink(maria_private_path(s, RESTORED_MARKER, path));
         unlink(maria_private_path(s, OUTSIDE_MARKER, path));
-        (void)file_sync(maria_private_path(s, "", path));
+        data_file_sync_parent_or_log(path); /* A marker that reappears causes at most a full copy. */
 }
 
 void maria_clear_crash_markers(const struct data_settings *s)
@@ -210,7 +226,7 @@ bool maria_has_run_outside(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE];
 
-        return access(maria_private_path(s, OUTSIDE_MARKER, path), F_OK) == 0;
+        return data_file_may_exist(maria_private_path(s, OUTSIDE_MARKER, path));
 }
 
 int maria_mark_restored(const struct data_settings *s)
@@ -223,10 +239,11 @@ bool maria_update_recovery_id(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         char id[MARIA_RECOVERY_ID_SIZE], path[MARIA_PATH_SIZE];
         bool crashed = maria_has_crashed_tables(&d->settings);
-        bool restored = access(maria_private_path(&d->settings, RESTORED_MARKER, path), F_OK) == 0;
+        bool restored = data_file_may_exist(maria_private_path(&d->settings, RESTORED_MARKER, path));
         bool outside = maria_has_run_outside(&d->settings);
 
-        if (!crashed && !restored && !outside)
+        /* After a file error, data_role_enter_epoch() refuses the promotion. */
+        if ((!crashed && !restored && !outside) || data_file_error() != NULL)
                 return true;
         text_format(id, sizeof(id), "%s%08x%08x",
                     restored  ? MARIA_RESTORED_ID_PREFIX

@@ -25,7 +25,8 @@ static bool is_directory(const char *directory, const char *name)
 {
         struct stat st;
 
-        return stat(PATH_FORMAT("%s/%s", directory, name), &st) == 0 && S_ISDIR(st.st_mode);
+        /* An entry that cannot be examined may be a database. */
+        return stat(PATH_FORMAT("%s/%s", directory, name), &st) == 0 ? S_ISDIR(st.st_mode) : errno != ENOENT;
 }
 
 static bool has_tables(const char *directory, const char *name)
@@ -97,7 +98,7 @@ bool maria_data_belongs_to_group(const struct data_settings *s)
         char path[MARIA_PATH_SIZE], mine[128], there[128] = "";
 
         format_group_identity(s, mine);
-        return file_read(maria_private_path(s, "group", path), there, sizeof(there) - 1) > 0 &&
+        return data_file_read(maria_private_path(s, "group", path), there, sizeof(there) - 1) > 0 &&
                strcmp(mine, there) == 0;
 }
 

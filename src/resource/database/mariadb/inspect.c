@@ -397,9 +397,10 @@ static void inspect_stopped_server(struct data_context *d)
 
         if (m->on_disk_read)
                 return;
-        m->on_disk_read = true;
         maria_read_on_disk_state(d);
-        maria_record_clean_stop(d);
+        m->on_disk_read = data_file_error() == NULL;
+        if (m->on_disk_read)
+                maria_record_clean_stop(d);
 }
 
 /* Returns the role to report for a running server that cannot be queried. This is normally the previous role.
@@ -450,7 +451,7 @@ static void inspect_running_server(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
 
         m->on_disk_read = false;
-        m->state.managed = m->state.pid == d->server.pid ||
+        m->state.managed = m->state.pid == d->server.pid || m->state.pid == m->last_run.pid ||
                            process_has_argument(m->state.pid, "--relay-log=" MARIA_RELAY_LOG_NAME);
         if (m->prepared_pid != m->state.pid)
                 m->prepared_pid = 0;

@@ -470,6 +470,8 @@ bool maria_has_crashed_tables(const struct data_settings *s);
 void maria_clear_crash_markers(const struct data_settings *s);
 /* Forgets a crash, a restore and a run outside haven, once the replicas are certain to take a full copy. */
 void maria_remove_recovery_markers(const struct data_settings *s);
+/* Durably deletes a file in MARIA_PRIVATE_DIR, if it exists. Returns 0 or a negative errno. */
+int maria_remove_private_file(const struct data_settings *s, const char *name);
 /* Records that the data was restored from a backup. Returns 0 or a negative errno. */
 int maria_mark_restored(const struct data_settings *s);
 /* Records that a server outside haven has used the data (outside_run.h). Returns 0 or a negative errno. */
@@ -603,7 +605,8 @@ bool maria_clone_needs_position(const struct data_settings *s);
 /* Reads the GTID position at which a newly received copy of the primary's data ends. Returns false on
  * failure. */
 bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *ret_position);
-void maria_clone_remove_metadata(const struct data_settings *s);
+/* Returns 0 or a negative errno. */
+int maria_clone_remove_metadata(const struct data_settings *s);
 
 /* Returns true if the data may contain duplicate rows, because an earlier haven release copied it with
  * MariaDB 11.1 or later. Such a release did not find the end position of the copy, so the primary's earlier

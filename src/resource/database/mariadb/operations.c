@@ -207,10 +207,11 @@ static enum data_step_result adopt_restored_data(struct data_context *d)
                 r = maria_clear_saved_position(d);
         if (r == 0)
                 r = maria_mark_restored(&d->settings);
+        if (r == 0)
+                r = maria_clone_remove_metadata(&d->settings);
         if (r != 0)
                 return data_fail_step(d, "cannot write to %s or %s: %s", d->settings.data, d->settings.memory,
                                       data_error_text(-r));
-        maria_clone_remove_metadata(&d->settings);
         m->on_disk_read = m->damaged = false;
         m->failed_starts = 0;
         m->transition_start = 0;

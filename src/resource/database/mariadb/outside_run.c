@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "resource/database/replace_data.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -23,8 +24,11 @@
 
 static bool stat_data_file(const struct data_settings *s, const char *name, struct statx *ret_stat)
 {
-        return statx(AT_FDCWD, PATH_FORMAT("%s/%s", s->data, name), 0, STATX_INO | STATX_MTIME | STATX_BTIME,
-                     ret_stat) == 0;
+        const char *path = PATH_FORMAT("%s/%s", s->data, name);
+        int r = statx(AT_FDCWD, path, 0, STATX_INO | STATX_MTIME | STATX_BTIME, ret_stat) == 0 ? 0 : -errno;
+
+        data_file_note_error(path, r);
+        return r == 0;
 }
 
 /* Returns false if the directory contains no database. */
@@ -85,15 +89,16 @@ static bool has_stopped_server_run_outside(struct data_context *d)
         char path[MARIA_PATH_SIZE], saved[FINGERPRINT_SIZE] = "", now[FINGERPRINT_SIZE];
         bool own_server_exited = m->last_run.pid != 0;
 
-        m->last_run.pid = 0;
-        if (!take_fingerprint(&d->settings, now))
+        bool has_data = take_fingerprint(&d->settings, now);
+        bool known = data_file_read(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path), saved,
+                                    sizeof(saved) - 1) > 0;
+        if (data_file_error() != NULL)
                 return false;
-        bool known = file_read(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path), saved,
-                               sizeof(saved) - 1) > 0;
-        if (strcmp(saved, now) == 0)
+        m->last_run.pid = 0;
+        if (!has_data || strcmp(saved, now) == 0)
                 return false;
         if (known && !own_server_exited && !(is_open(saved) && !is_open(now) && was_last_shutdown_managed(d)))
-                return true;
+                return data_file_error() == NULL;
         save_fingerprint(&d->settings, now);
         return false;
 }
@@ -147,6 +152,8 @@ void maria_detect_outside_run(struct data_context *d)
                                        ? is_server_running_outside(d)
                                        : has_stopped_server_run_outside(d);
         bool marked = maria_has_run_outside(&d->settings);
+        if (data_file_error() != NULL)
+                return;
         m->tables_differ |= marked;
         if (!m->last_run.outside)
                 return;

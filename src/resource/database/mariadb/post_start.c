@@ -3,9 +3,21 @@
  * replication depends on. */
 #include "resource/database/mariadb/mariadb.h"
 
+#include "base/file.h"
 #include "base/text.h"
+#include "resource/database/error_text.h"
 
 #include <string.h>
+
+static bool check_write(struct data_context *d, int r)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (r != 0)
+                text_format(m->sql_error, sizeof(m->sql_error), "cannot write to %s: %s", d->settings.data,
+                            data_error_text(-r));
+        return r == 0;
+}
 
 /* If the data was just copied from the primary, sets the server's GTID position to the end of that copy. Also
  * resets the binary log: the copy includes none, but an old one may remain in another directory. */
@@ -15,17 +27,16 @@ static bool apply_clone_position(struct data_context *d)
         struct gtid_set position;
         char text[GTID_TEXT_SIZE];
 
+        /* An earlier attempt may have deleted the position file without making that durable. */
         if (!maria_clone_needs_position(&d->settings))
-                return true;
+                return check_write(d, file_sync(d->settings.data));
         if (!maria_clone_read_position(&d->settings, &position)) {
                 text_copy(m->sql_error, sizeof(m->sql_error),
                           "cannot read the GTID position of the copied data from xtrabackup_binlog_info");
                 return false;
         }
-        if (position.count == 0) { /* The primary had not logged any transaction yet. */
-                maria_clone_remove_metadata(&d->settings);
-                return true;
-        }
+        if (position.count == 0) /* The primary had not logged any transaction yet. */
+                return check_write(d, maria_clone_remove_metadata(&d->settings));
         if (!maria_execute(m, "stop slave") || !maria_execute(m, "reset slave all") ||
             !maria_execute(m, "reset master") ||
             !maria_execute(m, "set global gtid_slave_pos = '%s'",
@@ -33,8 +44,7 @@ static bool apply_clone_position(struct data_context *d)
             /* Allow a future replica of this server to start at the end of the copy. */
             !maria_execute(m, "set global gtid_binlog_state = '%s'", text))
                 return false;
-        maria_clone_remove_metadata(&d->settings);
-        return true;
+        return check_write(d, maria_clone_remove_metadata(&d->settings));
 }
 
 bool maria_clear_replication_filters(struct maria_engine *m)

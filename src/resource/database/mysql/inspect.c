@@ -4,10 +4,8 @@
 #include "base/text.h"
 #include "resource/database/replace_data.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 struct gtid_set mysqld_position_of(const struct mysqld_gtids *s)
 {
@@ -21,7 +19,7 @@ void mysqld_read_on_disk_state(struct data_context *d)
         char path[MARIA_PATH_SIZE];
 
         text_format(path, sizeof(path), "%s/ibtmp1", d->settings.data); /* A clean shutdown deletes it. */
-        y->base.unclean_shutdown = access(path, F_OK) == 0 || errno != ENOENT;
+        y->base.unclean_shutdown = data_file_may_exist(path);
         y->base.on_disk_known = false;
         y->base.on_disk_position =
                 y->executed_known ? mysqld_position_of(&y->executed) : (struct gtid_set){0};

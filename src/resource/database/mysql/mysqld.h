@@ -162,7 +162,9 @@ enum data_step_result mysqld_reset_replication(struct data_context *d, bool forc
 /* Saves the primary's result of that query. */
 void mysqld_events_save_disabled(struct data_context *d, const char *list);
 /* Enables the events that were enabled on the former primary, and starts the event scheduler. */
-void mysqld_events_enable(struct data_context *d);
+void mysqld_events_enable(struct data_context *d, const char *disabled);
+/* Returns the saved list of disabled events, which the caller must free, or NULL. */
+char *mysqld_events_read_disabled(const struct data_settings *s);
 
 /* clone.c */
 enum data_step_result mysqld_begin_copy(struct data_context *d);

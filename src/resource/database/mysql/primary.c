@@ -2,6 +2,8 @@
 #include "resource/database/mariadb/saved_state.h"
 #include "resource/database/mysql/mysqld.h"
 
+#include "base/cleanup.h"
+
 #define DUMP_CHECK_INTERVAL_MS 500
 
 static bool add_variable_to_set(struct maria_engine *m, const char *variable, struct mysqld_gtids *s)
@@ -56,7 +58,9 @@ static bool begin_new_history_if_needed(struct data_context *d)
         bool chosen =
                 d->desired.begin != DATA_START_VERIFIED && !epoch_equal(y->history_epoch, d->desired.epoch);
 
-        if (!chosen && !maria_has_run_outside(&d->settings) && !maria_has_crashed_tables(&d->settings))
+        /* After a file error, data_role_enter_epoch() refuses the promotion. */
+        if ((!chosen && !maria_has_run_outside(&d->settings) && !maria_has_crashed_tables(&d->settings)) ||
+            data_file_error() != NULL)
                 return true;
         if (!maria_execute(&y->base,
                            "set global gtid_purged = '+" MYSQLD_HISTORY_UUID_PREFIX "%04x-%04x-%04x%08x:1'",
@@ -90,6 +94,7 @@ enum data_step_result mysqld_promote(struct data_context *d)
                 return step;
         if (!begin_new_history_if_needed(d))
                 return mysqld_report_failure(d, "promote the server");
+        auto_free char *disabled_events = mysqld_events_read_disabled(&d->settings);
         if (!maria_record_promotion(d))
                 return DATA_STEP_FAILED;
         if (!prepare_for_writes(d) || !maria_execute(m, "set global read_only = 0")) {
@@ -98,7 +103,7 @@ enum data_step_result mysqld_promote(struct data_context *d)
                         data_end_primary_epoch(d);
                 return step;
         }
-        mysqld_events_enable(d);
+        mysqld_events_enable(d, disabled_events);
         m->clone_reason[0] = '\0';
         m->divergence_saved = m->tables_differ = false;
         maria_set_primary_status(d);

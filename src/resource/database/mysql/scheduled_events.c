@@ -15,19 +15,19 @@
 
 #define DISABLED_EVENTS_FILE "disabled-events" /* In MARIA_PRIVATE_DIR; has no newline. */
 
-/* Returns the saved list, which the caller must free, or NULL if there is none. */
-static char *read_disabled_events(const struct data_settings *s)
+char *mysqld_events_read_disabled(const struct data_settings *s)
 {
         char path[MARIA_PATH_SIZE], *list;
 
-        (void)file_read_all(maria_private_path(s, DISABLED_EVENTS_FILE, path), SSIZE_MAX, &list);
+        maria_private_path(s, DISABLED_EVENTS_FILE, path);
+        data_file_note_error(path, file_read_all(path, SSIZE_MAX, &list));
         return list;
 }
 
 /* After a failure, the next response of the primary causes another attempt. */
 void mysqld_events_save_disabled(struct data_context *d, const char *list)
 {
-        char path[MARIA_PATH_SIZE], *saved = read_disabled_events(&d->settings);
+        char path[MARIA_PATH_SIZE], *saved = mysqld_events_read_disabled(&d->settings);
 
         if (strcmp(saved == NULL ? "" : saved, list) != 0)
                 (void)file_replace(maria_private_path(&d->settings, DISABLED_EVENTS_FILE, path), list,
@@ -44,9 +44,8 @@ static bool is_scheduler_wanted(struct data_context *d)
         return maria_get_engine(d)->config.event_scheduler && !persisted.disables_events;
 }
 
-void mysqld_events_enable(struct data_context *d)
+void mysqld_events_enable(struct data_context *d, const char *disabled)
 {
-        char *disabled = read_disabled_events(&d->settings);
         auto_free_result MYSQL_RES *result = maria_query(
                 maria_get_engine(d),
                 "select event_schema, event_name, definer, concat(hex(event_schema), '.', hex(event_name))"
@@ -55,7 +54,6 @@ void mysqld_events_enable(struct data_context *d)
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 if (disabled == NULL || !text_list_contains(disabled, row[3]))
                         maria_event_enable(d, row);
-        free(disabled);
         if (is_scheduler_wanted(d) && maria_connect(d))
                 maria_events_start_scheduler(d);
 }

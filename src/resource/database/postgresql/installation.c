@@ -37,7 +37,11 @@ bool pg_run_and_capture(char *const argv[], char *to, size_t size, uint32_t ms)
 
 int pg_data_version(const struct data_context *d)
 {
-        return (int)file_read_number(PATH_FORMAT("%s/PG_VERSION", d->settings.data), 0);
+        char text[32] = "";
+
+        return data_file_read(PATH_FORMAT("%s/PG_VERSION", d->settings.data), text, sizeof(text) - 1) > 0
+                       ? atoi(text)
+                       : 0;
 }
 
 bool pg_has_data(const struct data_context *d)
@@ -299,13 +303,13 @@ static void watch_server_exit(struct data_context *d, pid_t pid)
 void pg_read_pid_file(struct data_context *d)
 {
         struct pg_postmaster *r = &pg_get_engine(d)->postmaster;
-        char data[PATH_MAX], text[2048], *line[8] = {0}, *at = text;
+        char data[PATH_MAX], text[2048] = "", *line[8] = {0}, *at = text;
         struct pg_postmaster was = *r;
 
         *r = (struct pg_postmaster){0};
         if (realpath(d->settings.data, data) == NULL)
                 text_copy(data, sizeof(data), d->settings.data);
-        (void)file_read_text(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text));
+        (void)data_file_read(PATH_FORMAT("%s/postmaster.pid", data), text, sizeof(text) - 1);
         for (size_t i = 0; i < ARRAY_SIZE(line); i++)
                 line[i] = at == NULL ? NULL : strsep(&at, "\n");
         pid_t pid = line[0] == NULL ? 0 : (pid_t)atoi(line[0]);

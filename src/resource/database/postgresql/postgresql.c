@@ -425,6 +425,11 @@ static void inspect_server(struct data_context *d)
                 if (!was)
                         d->observed.role =
                                 was_left_running_as_primary(d) ? DATA_ROLE_PRIMARY : DATA_ROLE_STARTING;
+                /* After the crash of a backend, the server recovers as a standby. It must not be killed as a failing primary. */
+                if (d->observed.role == DATA_ROLE_PRIMARY && d->previous.probe_error[0] != '\0' &&
+                    pg_has_startup_process(d))
+                        d->observed = (struct data_observed_state){
+                                .role = DATA_ROLE_STARTING, .text = "the server is recovering from a crash"};
                 /* Data that the status has offered for the group's first start must remain a valid choice. */
                 if (d->previous.data == DATA_REPLICA_UNVERIFIED && pg->position == 0 &&
                     !data_state_node_ever_had_data(&d->persistent))
@@ -465,10 +470,10 @@ static void protect_data_of_unknown_origin(struct data_context *d)
         if (d->persistent.unproven || pg_get_engine(d)->replacing ||
             (copy == DATA_REPLICA_UNVERIFIED && d->previous.data == DATA_REPLICA_VERIFIED))
                 return;
-        if (copy == DATA_REPLICA_STALE ||
-            (copy == DATA_REPLICA_UNVERIFIED &&
-             data_marker_validate(&d->settings, &d->persistent) != DATA_REPLICA_VERIFIED))
-                (void)pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
+        if (copy == DATA_REPLICA_UNVERIFIED)
+                copy = data_marker_validate(&d->settings, &d->persistent);
+        if (copy == DATA_REPLICA_STALE || copy == DATA_REPLICA_UNVERIFIED)
+                pg_protect_data(d, PG_MARKER_UNREPLICATED_DATA);
 }
 
 /* Returns true if the data was last used by a primary that haven did not promote. pg_control shows that even
@@ -492,13 +497,13 @@ static void invalidate_if_promoted_outside_haven(struct data_context *d)
         const struct data_persistent_state *p = &d->persistent;
 
         if (p->unproven || epoch_compare(p->led, p->epoch) >= 0 || d->desired.begin != DATA_START_VERIFIED ||
-            !was_promoted_outside_haven(d))
+            !was_promoted_outside_haven(d) || data_file_error() != NULL)
                 return;
         data_log_event(d,
                        "this replica has run as a primary outside haven, so it cannot be promoted until it "
                        "has copied the data again");
-        (void)pg_create_marker(d, PG_MARKER_RAN_UNMANAGED);
-        (void)data_invalidate_replica(d);
+        pg_protect_data(d, PG_MARKER_RAN_UNMANAGED);
+        (void)data_invalidate_replica(d); /* The main loop repeats a failed write of the state file. */
 }
 
 static void engine_inspect(struct data_context *d)

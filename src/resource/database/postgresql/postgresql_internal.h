@@ -555,6 +555,8 @@ enum pg_marker {
 bool pg_has_marker(const struct data_context *d, enum pg_marker mark);
 int pg_create_marker(const struct data_context *d, enum pg_marker mark);
 void pg_remove_marker(const struct data_context *d, enum pg_marker mark);
+/* Creates a marker that keeps haven from deleting the data. A failure is reported as data_file_error(). */
+void pg_protect_data(const struct data_context *d, enum pg_marker mark);
 bool pg_has_run_unmanaged(const struct data_context *d);
 /* Returns true if the data may exist on no other node. If such data cannot replicate as it is, the whole data
  * directory is kept instead of being rewound or deleted. */

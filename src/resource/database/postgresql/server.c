@@ -169,9 +169,14 @@ static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
         }
         /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would
          * keep the server from fetching the WAL that it needs to start. */
-        if (access(pg_data_path(d, "backup_label", path), F_OK) == 0)
+        if (data_file_may_exist(pg_data_path(d, "backup_label", path)) && data_file_error() == NULL)
                 pg_remove_marker(d, PG_MARKER_PROMOTED);
-        r = pg_has_run_unmanaged(d) ? pg_create_marker(d, PG_MARKER_RAN_UNMANAGED) : 0;
+        bool unmanaged = pg_has_run_unmanaged(d);
+        if (data_file_error() != NULL) {
+                data_set_status(d, "%s", data_file_error());
+                return false;
+        }
+        r = unmanaged ? pg_create_marker(d, PG_MARKER_RAN_UNMANAGED) : 0;
         if (r != 0) {
                 data_set_status(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
                 return false;

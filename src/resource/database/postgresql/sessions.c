@@ -54,6 +54,17 @@ static pid_t next_child(char **list, char title[static PROCESS_TITLE_MAX])
         return 0;
 }
 
+bool pg_has_startup_process(struct data_context *d)
+{
+        char title[PROCESS_TITLE_MAX], *children = list_children(d);
+
+        /* The title of a session of the user "startup" also has the client's address: HOST(PORT) or [local]. */
+        while (next_child(&children, title) != 0)
+                if (strstr(title, ": startup") != NULL && strpbrk(title, "([") == NULL)
+                        return true;
+        return false;
+}
+
 /* Returns true if a new session is waiting for a lock. A lock on a system catalog, which VACUUM FULL or
  * REINDEX takes, blocks new sessions before any timeout applies. */
 static bool are_new_sessions_locked_out(struct data_context *d)

@@ -38,6 +38,8 @@ static int end(void **state)
 
         text_format(mark, sizeof(mark), "%s/%s", s.data, DATA_MARKER_FILE);
         unlink(mark);
+        text_format(mark, sizeof(mark), "%s.spare", s.memory);
+        unlink(mark);
         unlink(s.memory);
         rmdir(s.data);
         return rmdir(place);

@@ -30,7 +30,7 @@
 
 bool maria_clone_needs_position(const struct data_settings *s)
 {
-        return access(PATH_FORMAT("%s/" BINLOG_POSITION_FILE, s->data), F_OK) == 0;
+        return data_file_may_exist(PATH_FORMAT("%s/" BINLOG_POSITION_FILE, s->data));
 }
 
 bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *ret_position)
@@ -50,7 +50,7 @@ bool maria_clone_may_have_duplicates(const struct data_settings *s)
         return access(PATH_FORMAT("%s/" BINLOG_POSITION_FILE_V11, s->data), F_OK) == 0;
 }
 
-void maria_clone_remove_metadata(const struct data_settings *s)
+int maria_clone_remove_metadata(const struct data_settings *s)
 {
         static const char *const files[] = {
                 BINLOG_POSITION_FILE,     "xtrabackup_checkpoints",       "xtrabackup_info",
@@ -59,10 +59,11 @@ void maria_clone_remove_metadata(const struct data_settings *s)
 
         maria_upgrade_record_backup_release(s);
         for (size_t i = 0; i < ARRAY_SIZE(files); i++)
-                unlink(PATH_FORMAT("%s/%s", s->data, files[i]));
+                if (unlink(PATH_FORMAT("%s/%s", s->data, files[i])) == -1 && errno != ENOENT)
+                        return -errno;
         /* Make the deletion durable. If the position file reappeared after a power failure, haven would reset
          * the server to that old position. */
-        (void)file_sync(s->data);
+        return file_sync(s->data);
 }
 
 /* The replica's side. */
@@ -151,7 +152,7 @@ static bool ensure_position_file(const struct data_settings *s)
         maria_private_path(s, "new", new);
         maria_private_path(s, "new/" BINLOG_POSITION_FILE, name);
         if (rename(maria_private_path(s, "new/" BINLOG_POSITION_FILE_V11, name_11), name) == 0)
-                (void)file_sync(new);
+                return file_sync(new) == 0;
         return access(name, F_OK) == 0;
 }
 

@@ -103,7 +103,8 @@ bool maria_data_is_redundant(struct data_context *d)
         if (data_must_be_kept(d) || !maria_data_belongs_to_group(&d->settings) || m->recovery_id_differs ||
             m->tables_differ || find_divergence(d, log, &surplus) != 0 || surplus.in_earlier_files)
                 return false;
-        return !surplus.changes_data || (m->divergence_saved && maria_has_crashed_tables(&d->settings));
+        return !surplus.changes_data ||
+               (m->divergence_saved && maria_has_crashed_tables(&d->settings) && data_file_error() == NULL);
 }
 
 static void format_redundancy_record(struct epoch choice, char to[static DATA_TEXT_SIZE])
@@ -164,7 +165,7 @@ bool maria_preserve_old_data(struct data_context *d)
                 data_set_status(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
                 return false;
         }
-        (void)file_sync(maria_private_path(&d->settings, "", prefix));
+        data_file_sync_parent_or_log(path); /* At worst, the directory is renamed again. */
         data_log_event(
                 d,
                 "renamed %s to %s, because it might contain data that no other node has; delete the renamed directory when you no longer need that data",

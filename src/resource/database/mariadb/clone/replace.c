@@ -146,6 +146,8 @@ static enum data_step_result start_clone(struct data_context *d, const char *why
         struct maria_engine *m = maria_get_engine(d);
         const char *owner = d->desired.owner == DATA_NO_NODE ? "the primary" : data_primary_name(d);
 
+        if (data_file_error() != NULL) /* The reason may be a consequence of that error. */
+                return DATA_STEP_PENDING;
         if (why != NULL && why != m->clone_reason)
                 text_copy(m->clone_reason, sizeof(m->clone_reason), why);
         if (!data_replacement_invalidate(d))

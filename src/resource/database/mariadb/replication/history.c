@@ -66,6 +66,8 @@ void maria_history_compare(struct data_context *d)
                 return;
         ssize_t n = file_read_text(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path), saved,
                                    sizeof(saved));
+        if (data_file_note_error(path, n))
+                return;
         bool same_primary = strtoul(saved, &forgotten, 10) == m->primary.server_id && n > 0;
         const struct gtid_comparison comparison = {.replica = m->history.compared,
                                                    .primary = m->primary.history,
@@ -129,9 +131,9 @@ enum data_step_result maria_history_advance_slave_position(struct data_context *
                     !(m->peer[d->desired.owner].is_primary &&
                       gtid_history_contains(m->primary.history, written.entry[i])))
                         return DATA_STEP_PENDING;
-        if (!m->state.slave.configured &&
-            unlink(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path)) == 0)
-                (void)file_sync(maria_private_path(&d->settings, "", path));
+        int r = m->state.slave.configured ? 0 : maria_remove_private_file(&d->settings, MARIA_HISTORY_FILE);
+        if (data_file_note_error(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path), r))
+                return DATA_STEP_PENDING;
         gtid_set_merge(&applied, &written);
         return maria_execute(m, "set global gtid_slave_pos = '%s'",
                              gtid_set_format(&applied, text, sizeof(text)))

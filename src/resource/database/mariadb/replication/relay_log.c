@@ -95,6 +95,13 @@ static bool ends_transaction(MYSQL_ROW row, const struct relay_search *s)
         return strcmp(row[2], "Gtid") == 0 || strcmp(row[2], "Xid") == 0 || strcmp(row[2], "XA_prepare") == 0;
 }
 
+/* An I/O error in errno does not show that the log is lost, so the search is repeated, unless an operator has accepted a loss. */
+static bool is_search_interrupted(const struct data_context *d, const char *path, struct relay_search *s)
+{
+        s->interrupted |= d->desired.begin == DATA_START_VERIFIED && data_file_note_error(path, -errno);
+        return s->interrupted;
+}
+
 /* Searches one relay log file for a transaction that is complete but not applied. An incomplete transaction
  * at the end is ignored, because the replica has not acknowledged it.
  *
@@ -120,9 +127,11 @@ static void search_relay_file(struct data_context *d, const char *file, uint64_t
         if (s->found)
                 return;
         text_format(path, sizeof(path), "%s/%s", d->settings.data, file);
+        errno = 0;
         if (!listed && m->sql_code >= CR_MIN_ERROR && m->sql_code <= CR_MAX_ERROR)
                 s->interrupted = true;
-        else if (!binlog_ends_at(path, (off_t)(last != 0 ? last : from), last != 0))
+        else if (!binlog_ends_at(path, (off_t)(last != 0 ? last : from), last != 0) &&
+                 !is_search_interrupted(d, path, s))
                 text_format(s->read_error, sizeof(s->read_error), "%s: %s", path,
                             listed ? "this relay log file is missing or damaged" : m->sql_error);
 }
@@ -140,7 +149,7 @@ static FILE *open_relay_index(struct data_context *d, char path[static BINLOG_PA
         text_format(path, BINLOG_PATH_SIZE, "%s%s%s", name[0] == '/' ? "" : d->settings.data,
                     name[0] == '/' ? "" : "/", name);
         FILE *index = fopen(path, "re");
-        if (index == NULL)
+        if (index == NULL && !is_search_interrupted(d, path, s))
                 text_format(s->read_error, sizeof(s->read_error), "%s: %s", path, strerror(errno));
         return index;
 }
@@ -169,7 +178,7 @@ static void search_indexed_relay_files(struct data_context *d, struct relay_sear
                                                   : FIRST_EVENT_OFFSET,
                                           s);
         }
-        if (!reached || ferror(index) != 0)
+        if (ferror(index) != 0 ? !is_search_interrupted(d, path, s) : !reached)
                 text_format(s->read_error, sizeof(s->read_error),
                             "the relay log index %s does not list the current relay log file '%s'", path,
                             slave->relay_file);
@@ -186,8 +195,9 @@ static void search_orphaned_relay_files(struct data_context *d, struct relay_sea
         auto_closedir DIR *dir = opendir(d->settings.data);
 
         if (dir == NULL) {
-                text_format(s->read_error, sizeof(s->read_error), "%s: %s", d->settings.data,
-                            strerror(errno));
+                if (!is_search_interrupted(d, d->settings.data, s))
+                        text_format(s->read_error, sizeof(s->read_error), "%s: %s", d->settings.data,
+                                    strerror(errno));
                 return;
         }
         for (const struct dirent *e; (e = directory_next(dir));) {
@@ -259,7 +269,7 @@ bool maria_try_idempotent_mode(struct data_context *d)
             !find_engine_of_failed_table(m, engine, sizeof(engine)))
                 return false;
         bool expected = strcasecmp(engine, "MEMORY") == 0 ||
-                        (maria_has_crashed_tables(&d->settings) &&
+                        (maria_has_crashed_tables(&d->settings) && data_file_error() == NULL &&
                          (strcasecmp(engine, "MyISAM") == 0 || strcasecmp(engine, "Aria") == 0));
         m->idempotent = expected && maria_execute(m, "set global slave_exec_mode = 'IDEMPOTENT'");
         m->idempotent_until = s->received;

@@ -250,7 +250,7 @@ static void detect_table_differences(struct data_context *d)
                         m->clone_reason, sizeof(m->clone_reason),
                         "non-transactional tables might differ from those on %s after a crash of the primary",
                         data_primary_name(d));
-        else if (maria_has_crashed_tables(&d->settings))
+        else if (maria_has_crashed_tables(&d->settings) && data_file_error() == NULL)
                 text_copy(
                         m->clone_reason, sizeof(m->clone_reason),
                         "the server crashed, so its non-transactional tables might differ from the primary's");

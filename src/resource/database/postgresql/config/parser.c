@@ -55,6 +55,9 @@ int pg_conf_write_if_changed(const char *path, const char *text)
 {
         auto_free char *old = pg_conf_load_text(path);
 
+        /* A file that another user has replaced is unreadable for good. */
+        if (old == NULL && errno != ENOENT && errno != EACCES && errno != EFBIG)
+                return -errno;
         if (old != NULL && strcmp(old, text) == 0)
                 return 0;
         int r = file_replace(path, text, strlen(text), 0600);

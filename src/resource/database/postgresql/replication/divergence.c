@@ -11,6 +11,7 @@
 
 #include <ctype.h>
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
@@ -108,7 +109,9 @@ static uint32_t find_local_timeline(const struct data_context *d, uint64_t posit
 
         text_format(piece, sizeof(piece), "%08X%08X", (unsigned int)(segment / each),
                     (unsigned int)(segment % each));
-        auto_closedir DIR *wal = opendir(PATH_FORMAT("%s/pg_wal", d->settings.data));
+        const char *path = PATH_FORMAT("%s/pg_wal", d->settings.data);
+        auto_closedir DIR *wal = opendir(path);
+        data_file_note_error(path, wal == NULL ? -errno : 0);
         for (const struct dirent *entry; (entry = directory_next(wal));) {
                 char digits[9];
 
@@ -246,7 +249,7 @@ static bool find_divergence_point(struct data_context *d, PGconn *conn, uint32_t
                 return false;
         const char *history = pg_get_string(r, 0, 1);
         text_format(text, sizeof(text), "%s/pg_wal/%08X.history", d->settings.data, ours);
-        ssize_t n = ours == 1 ? 0 : file_read(text, own, HISTORY_FILE_MAX);
+        ssize_t n = ours == 1 ? 0 : data_file_read(text, own, HISTORY_FILE_MAX);
         own[n > 0 ? n : 0] = '\0';
         pg_get_engine(d)->divergence_lsn = n < 0 ? 0 : pg_history_find_divergence(own, ours, history, theirs);
         text_format(line, sizeof(line), "\n%u\t", ours);

@@ -112,7 +112,7 @@ static bool prepare_promotion(struct data_context *d)
 static void update_unreplicated_data_flag(struct data_context *d, uint64_t nodes)
 {
         if (nodes == 0) {
-                (void)pg_create_marker(d, PG_MARKER_UNREPLICATED_DATA);
+                pg_protect_data(d, PG_MARKER_UNREPLICATED_DATA);
         } else if (d->observed.complete != 0) {
                 pg_remove_marker(d, PG_MARKER_RAN_UNMANAGED);
                 pg_remove_marker(d, PG_MARKER_UNREPLICATED_DATA);

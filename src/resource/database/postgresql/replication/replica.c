@@ -24,8 +24,11 @@ static void choose_resync_method(struct data_context *d, bool can_rewind)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
+        bool redundant = !pg_may_have_unreplicated_data(d) && pg_can_save_diverged_wal(d, pg->divergence_lsn);
+        if (data_file_error() != NULL)
+                return;
         pg->compared_primary = d->desired.owner;
-        pg->redundant = !pg_may_have_unreplicated_data(d) && pg_can_save_diverged_wal(d, pg->divergence_lsn);
+        pg->redundant = redundant;
         pg->diverged = can_rewind && pg->redundant;
         pg->needs_clone = !pg->diverged;
 }
@@ -48,7 +51,7 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
                         choose_resync_method(d, false);
                         return DATA_STEP_PENDING;
                 }
-                if (replayed) {
+                if (replayed && data_file_error() == NULL) {
                         pg_remove_marker(d, PG_MARKER_PROMOTED);
                         pg_history_mark_verified(d);
                 }
@@ -103,7 +106,8 @@ enum data_step_result pg_follow(struct data_context *d)
         char text[DATA_TEXT_SIZE];
 
         pg_update_apply_delay(d);
-        if (!set_replication_source(d, !pg_may_replicate(d)))
+        bool may_replicate = pg_may_replicate(d);
+        if (data_file_error() != NULL || !set_replication_source(d, !may_replicate))
                 return DATA_STEP_PENDING;
         if (!data_should_replicate_from_peer(d)) {
                 pg_set_status_with_warnings(d, "running read-only; waiting for a primary");

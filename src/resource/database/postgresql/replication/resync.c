@@ -151,7 +151,7 @@ static void report_progress(struct data_context *d)
  * creates standby.signal. */
 static void remove_markers_copied_from_primary(const struct data_context *d)
 {
-        (void)pg_create_standby_signal(d);
+        (void)pg_create_standby_signal(d); /* A failure causes at most another full copy. */
         for (enum pg_marker mark = 0; mark < PG_MARKER_COUNT; mark++)
                 pg_remove_marker(d, mark);
 }
@@ -232,12 +232,15 @@ static enum data_step_result install_new_data(struct data_context *d)
                 return DATA_STEP_FAILED;
         if (!data_replacement_invalidate(d))
                 return DATA_STEP_FAILED;
-        pg_copy_symlinks_to_clone(d);
+        int r = pg_copy_symlinks_to_clone(d);
+        if (r != 0)
+                return data_fail_step(d, "cannot copy the symbolic links of %s: %s", d->settings.data,
+                                      data_error_text(-r));
         if (!pg_layout_move_aside(d, keeps))
                 return DATA_STEP_FAILED;
         pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
         pg_resolve_data_path(d, keeps ? PG_OLD_DIR_SUFFIX : DISCARDED_SUFFIX, old);
-        int r = rotate_old_directory(old);
+        r = rotate_old_directory(old);
         if (r == 0)
                 r = swap_data_directories(pg_resolve_data_path(d, NULL, data), made, old);
         if (r != 0) {

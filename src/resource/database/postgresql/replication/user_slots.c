@@ -166,7 +166,7 @@ static void set_slot_marker(const struct data_context *d, const char *slot, cons
         for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
                 if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_slot_marker(d, slot, marks[i]) &&
                     unlink(slot_marker_path(d, slot, marks[i], path)) == 0)
-                        (void)directory_sync_parent(path);
+                        data_file_sync_parent_or_log(path); /* The markers are set again periodically. */
         if (mark != NULL && !has_slot_marker(d, slot, mark))
                 (void)pg_touch_file(slot_marker_path(d, slot, mark, path));
 }

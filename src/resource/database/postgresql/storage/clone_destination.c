@@ -253,13 +253,13 @@ static bool is_database_entry(const char *name)
                (strncmp(name, "pg_", 3) == 0 && strchr(name, '.') == NULL && strcmp(name, "pg_log") != 0);
 }
 
-void pg_copy_symlinks_to_clone(const struct data_context *d)
+int pg_copy_symlinks_to_clone(const struct data_context *d)
 {
         char made[PG_PATH_SIZE], target[PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(d->settings.data);
 
         if (dir == NULL)
-                return;
+                return errno == ENOENT ? 0 : -errno;
         pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, made);
         for (const struct dirent *entry; (entry = directory_next(dir));) {
                 ssize_t n = readlinkat(dirfd(dir), entry->d_name, target, sizeof(target));
@@ -268,7 +268,8 @@ void pg_copy_symlinks_to_clone(const struct data_context *d)
                         continue;
                 target[n] = '\0';
                 /* If the copy already has this file, it takes precedence. */
-                (void)!symlink(target, PATH_FORMAT("%s/%s", made, entry->d_name));
+                if (symlink(target, PATH_FORMAT("%s/%s", made, entry->d_name)) == -1 && errno != EEXIST)
+                        return -errno;
         }
-        (void)file_sync(made);
+        return file_sync(made);
 }

@@ -306,7 +306,7 @@ static int finish_move(struct linked_dir *linked, const char *to)
                 r = -errno;
         if (r != 0) {
                 if (move_files(linked, to, linked->target) == 0 && unlink(linked->journal) == 0)
-                        (void)directory_sync_parent(linked->journal);
+                        data_file_sync_parent_or_log(linked->journal); /* At worst, the move is resumed. */
                 return r;
         }
         r = directory_sync_parent(linked->link);

@@ -65,5 +65,5 @@ struct pg_clone_destination {
  * failure. */
 struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *d, size_t *ret_count);
 /* Recreates this node's symbolic links to files and log directories in the new copy, because pg_basebackup
- * omits them. */
-void pg_copy_symlinks_to_clone(const struct data_context *d);
+ * omits them. Returns 0 or a negative errno. */
+int pg_copy_symlinks_to_clone(const struct data_context *d);

@@ -38,7 +38,7 @@ static const char *const marker_files[PG_MARKER_COUNT] = {[PG_MARKER_RAN_UNMANAG
 bool pg_has_marker(const struct data_context *d, enum pg_marker mark)
 {
         char path[PG_PATH_SIZE], name[DATA_NAME_SIZE + 2] = "";
-        ssize_t n = file_read(pg_data_path(d, marker_files[mark], path), name, sizeof(name) - 1);
+        ssize_t n = data_file_read(pg_data_path(d, marker_files[mark], path), name, sizeof(name) - 1);
 
         if (n <= 0 || name[n - 1] != '\n')
                 return n != -ENOENT;
@@ -67,6 +67,13 @@ int pg_create_marker(const struct data_context *d, enum pg_marker mark)
         return mark == PG_MARKER_PROMOTED || mark == PG_MARKER_PROMOTING ? 0 : pg_touch_file(path);
 }
 
+void pg_protect_data(const struct data_context *d, enum pg_marker mark)
+{
+        char path[PG_PATH_SIZE];
+
+        data_file_note_error(pg_data_path(d, marker_files[mark], path), pg_create_marker(d, mark));
+}
+
 void pg_remove_marker(const struct data_context *d, enum pg_marker mark)
 {
         char path[PG_PATH_SIZE];
@@ -75,7 +82,7 @@ void pg_remove_marker(const struct data_context *d, enum pg_marker mark)
          * file. */
         if (!pg_is_file_absent(pg_data_path(d, marker_files[mark], path)) && unlink(path) == 0 &&
             mark != PG_MARKER_PROMOTING)
-                (void)directory_sync_parent(path);
+                data_file_sync_parent_or_log(path); /* A marker that reappears causes at most a full copy. */
 }
 
 bool pg_has_run_unmanaged(const struct data_context *d)
@@ -83,7 +90,7 @@ bool pg_has_run_unmanaged(const struct data_context *d)
         char path[PG_PATH_SIZE];
 
         return pg_has_marker(d, PG_MARKER_RAN_UNMANAGED) ||
-               (access(pg_data_path(d, "standby.signal", path), F_OK) == -1 &&
+               (!data_file_may_exist(pg_data_path(d, "standby.signal", path)) &&
                 !pg_has_marker(d, PG_MARKER_PROMOTING));
 }
 

@@ -254,7 +254,7 @@ static uint64_t stashed_checkpoint(const struct data_context *d)
 {
         char path[PG_PATH_SIZE], text[32] = "";
 
-        return file_read(pg_data_path(d, STASH_MARKER_FILE, path), text, sizeof(text) - 1) > 0
+        return data_file_read(pg_data_path(d, STASH_MARKER_FILE, path), text, sizeof(text) - 1) > 0
                        ? strtoull(text, NULL, 10)
                        : 0;
 }
@@ -281,6 +281,12 @@ static int discard_all_stashes(const struct data_context *d)
         return r == 0 && unlink(path) == -1 ? -errno : r;
 }
 
+/* The saved files only seem outdated while STASH_MARKER_FILE is unreadable. */
+static int discard_outdated_stashes(const struct data_context *d)
+{
+        return data_file_error() != NULL ? -EIO : discard_all_stashes(d);
+}
+
 static bool check_stash_result(struct data_context *d, int r)
 {
         if (r != 0)
@@ -295,7 +301,7 @@ static int stash_all_databases(const struct data_context *d, uint64_t checkpoint
         /* If the UNLOGGED tables were already saved for this checkpoint, that was done for a start that
          * failed, and the saved files can be reused. */
         bool same = stashed_checkpoint(d) == checkpoint;
-        int r = same ? 0 : discard_all_stashes(d);
+        int r = same ? 0 : discard_outdated_stashes(d);
 
         if (r == 0 && !same)
                 /* Also remove any saved files of an attempt that was interrupted before it wrote
@@ -314,7 +320,7 @@ bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoi
                 return check_stash_result(d, stash_all_databases(d, checkpoint));
         if (state == PG_STATE_IN_PRODUCTION || stashed_checkpoint(d) != checkpoint ||
             pg_is_file_absent(pg_data_path(d, "standby.signal", path)))
-                return check_stash_result(d, discard_all_stashes(d));
+                return check_stash_result(d, discard_outdated_stashes(d));
         return check_stash_result(d, pg_for_each_database(d, unstash_init_forks, NULL));
 }
 
@@ -340,8 +346,8 @@ void pg_unlogged_expire_stash(struct data_context *d)
 {
         char path[PG_PATH_SIZE];
 
-        if (pg_is_file_absent(pg_data_path(d, STASH_MARKER_FILE, path)) ||
-            !is_stash_outdated(d, stashed_checkpoint(d)))
+        if (!data_file_may_exist(pg_data_path(d, STASH_MARKER_FILE, path)) ||
+            !is_stash_outdated(d, stashed_checkpoint(d)) || data_file_error() != NULL)
                 return;
         if (pg_for_each_database(d, undo_restore_database, NULL) == 0 && discard_all_stashes(d) == 0)
                 data_log_event(

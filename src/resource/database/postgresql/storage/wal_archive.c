@@ -88,7 +88,7 @@ static void mark_archived(const struct data_context *d, const char *name)
 
         if (rename(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, ready),
                    build_data_path(d, ARCHIVE_STATUS_DIR, name, ".done", done)) == 0)
-                (void)directory_sync_parent(done);
+                data_file_sync_parent_or_log(done); /* At worst, the file is archived twice. */
 }
 
 /* Saves an unarchived WAL file in UNARCHIVED_WAL_DIR, as a hard link if `by_link` is set and otherwise as a
@@ -198,7 +198,7 @@ static void handle_archive_command_result(struct data_context *d)
         if (WIFEXITED(d->side_job.status) && WEXITSTATUS(d->side_job.status) == 0) {
                 mark_archived(d, a->name);
                 if (unlink(build_data_path(d, UNARCHIVED_WAL_DIR, a->name, "", path)) == 0)
-                        (void)directory_sync_parent(path);
+                        data_file_sync_parent_or_log(path); /* At worst, the file is archived twice. */
                 a->error[0] = '\0';
         } else {
                 text_format(a->error, sizeof(a->error), "archive_command failed for %s%s%.60s", a->name,
