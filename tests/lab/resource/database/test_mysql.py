@@ -480,3 +480,33 @@ def test_check_tries_the_statements_under_the_options(make):
     alpha.run("sed", "-i", "s/length = 40/length = 32/", "/etc/mysql/my.cnf")
     done = alpha.run(haven_program(), "check", c.config_path("alpha"), check=False, timeout=PATIENCE)
     assert "overrides" in done.stdout + done.stderr and "incompatible" not in done.stdout + done.stderr, done
+
+
+def test_a_replica_without_purged_transactions_takes_a_full_copy(start):
+    c = start()
+    alpha, before = c.machine("alpha"), said(c, "beta", COPIED)
+    for n in range(100):  # Purging logs that have been replicated causes no copy.
+        log = ask(alpha, "insert into shop.customers values (%d)" % n, "flush binary logs", "show binary logs")[-1][0]
+        ask(alpha, "purge binary logs to '%s'" % log)
+    wait_until_equal(c, "shop.customers")
+    assert said(c, "beta", COPIED) == before
+    ask(alpha, "set session sql_log_bin = 0", "set global gtid_purged = '+11111111-2222-3333-4444-555555555555:1-500'",
+        "create table shop.imported (id int primary key)", "insert into shop.imported values (1)")
+    wait_for(lambda: not copies(c["alpha"])["beta"]["counts"], 30, "the replica stops being synchronous")
+    wait_synchronous(c)
+    c.power_cut("alpha")
+    c.wait_group(GROUP, "beta")
+    assert ask(c.machine("beta"), "select * from shop.imported") == ((1,),)
+
+
+def test_a_dump_that_bypasses_the_binary_log_causes_one_full_copy(start):
+    c = start(options={"performance_schema": 1})
+    alpha, before = c.machine("alpha"), said(c, "beta", COPIED)
+    login = ["--no-defaults", "-S", "/mnt/mysqld.sock", "-u", "root"]
+    dump = alpha.run(mysql_servers.PROGRAMS + "/mysqldump", *login, "--single-transaction", "shop").stdout
+    ask(alpha, "delete from shop.customers")
+    alpha.run(mysql_servers.PROGRAMS + "/mysql", *login, "--force", "shop", input=dump, check=False)
+    wait_for(lambda: not copies(c["alpha"])["beta"]["counts"], 30, "the replica stops being synchronous")
+    wait_synchronous(c)
+    assert ask(c.machine("beta"), "select * from shop.customers") == (("first",),)
+    assert said(c, "beta", COPIED) == before + 1 and said(c, "alpha", "--set-gtid-purged=OFF") == 1

@@ -28,6 +28,10 @@ class Play(test_databases_page.Play):
         step.body[:] = [line.replace("/var/lib/mysql }", "/var/lib/mysql  programs = %s }" % mysql_servers.PROGRAMS) for line in step.body]
         super().haven(step)
 
+    def sh(self, step):
+        step.body[:] = [line.replace("mysqldump ", mysql_servers.PROGRAMS + "/mysqldump -S /run/mysqld/mysqld.sock ") for line in step.body]
+        super().sh(step)
+
 
 def install_mysql(play, name):
     """As Ubuntu's package does, starts an empty database unless there is one."""
