@@ -637,7 +637,7 @@ def test_three_nodes(group):
 
 
 def test_owner_changes_while_a_follower_starts(group):
-    """A server that cannot come up without the log of an owner who is gone is started again, to follow the next one."""
+    """A server that cannot come up without the log of an owner who is gone follows the next one, without a restart."""
     g = group("alpha", "beta", "gamma")
     alpha, beta, gamma = g.first("alpha")
     g.leave(gamma)
@@ -665,7 +665,12 @@ def test_owner_changes_while_a_follower_starts(group):
     time.sleep(5)
     alpha.kill()
     g.give(beta)
-    wait_for(lambda: gamma.seen["text"] == "shutting down the server", WAIT, gamma.story)
+
+    def follows_beta():
+        with open(gamma.data + "/haven_replication.conf", encoding="utf-8") as f:
+            return str(beta.port) in f.read()
+
+    wait_for(follows_beta, WAIT, gamma.story)
     os.kill(pid, signal.SIGCONT)
     g.join(gamma)
-    assert gamma.server() != pid
+    assert gamma.server() == pid
