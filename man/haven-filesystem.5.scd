@@ -225,7 +225,11 @@ two to a failover.
 haven never mounts a file system read-only, and treats one as failed that the kernel has made read-only or shut down.
 
 Errors in an ext4 file system that stays writable are reported. A file system that is marked as needing a check gets _e2fsck -p_ before the
-next mount. If the check cannot repair the file system, the group moves to another node or waits for an operator.
+next mount.
+
+If errors remain, the group is blocked on that node, with its DRBD device, logical volume and LUKS mapping open. *haven status* there shows
+the _e2fsck_ command. No node checks or mounts the file system until you run *haven clear* _GROUP_, even if havend restarts or the node
+fails.
 
 ## Busy file systems
 

@@ -329,6 +329,43 @@ static void test_outdated_survivor_needs_accept_loss(struct scenario_context *s)
         scenario_expect_writes(s, span_s(3));
 }
 
+/* Every node reboots during the doubt, so each must have saved what it knew. */
+static void test_doubt_ends_when_all_return(struct scenario_context *s)
+{
+        if (has_arbiter(s))
+                world_cut_arbiter_link(s->w, ALPHA, true);
+        lose_nodes_after_failover(s);
+        confirm_all_off(s, ALPHA, all_but(s, ALPHA));
+        for (uint8_t node = ALPHA; world_all_nodes(s->w) >> (node + 1); node++) {
+                world_power_off(s->w, node);
+                world_power_on(s->w, node);
+                scenario_run_for(s, span_s(5));
+                scenario_expect_holder(s, 0, NODE_NONE);
+        }
+        set_power(s, world_all_nodes(s->w), false);
+        cut_arbiter(s, false);
+        set_power(s, world_all_nodes(s->w), true);
+        scenario_run_for(s, span_s(20));
+        scenario_expect_sync_set(s, world_all_nodes(s->w));
+        scenario_expect_writes(s, span_s(3));
+}
+
+static void test_doubt_outlasts_lost_state(struct scenario_context *s)
+{
+        char text[CLUSTER_TEXT_SIZE];
+
+        lose_nodes_after_failover(s);
+        confirm_all_off(s, ALPHA, all_but(s, ALPHA));
+        world_delete_state_file(s->w, BETA);
+        world_delete_state_file(s->w, GAMMA);
+        set_power(s, all_but(s, ALPHA), true);
+        scenario_run_for(s, span_s(20));
+        scenario_expect_holder(s, 0, NODE_NONE);
+        cluster_group_state(world_node_cluster(s->w, ALPHA), 0, (instant){INT64_MAX / 2}, text, sizeof(text));
+        scenario_expect(s, strstr(text, "'haven move group0 NODE --accept-loss'"), "unexpected status: %s",
+                        text);
+}
+
 static void test_frozen_group_is_restarted(struct scenario_context *s)
 {
         struct epoch frozen = world_group_epoch(s->w, ALPHA, 0);
@@ -423,6 +460,16 @@ const struct scenario scenarios_forced_quorum[] = {
          "a survivor that believes itself the primary needs --accept-loss",
          {.nodes = 3, .replicated = 1, .freeze_timeout = {45000000}},
          test_outdated_survivor_needs_accept_loss},
+        {"forced-quorum-database-returns",
+         "a database starts on the newest data when all nodes are back",
+         {.nodes = 3, .replicated = 1},
+         test_doubt_ends_when_all_return},
+        {"forced-quorum-database-returns-witness", "a pair starts on the newest data when both are back",
+         PAIR(witness, .replicated = 1), test_doubt_ends_when_all_return},
+        {"forced-quorum-database-unknown",
+         "no copy is chosen or recommended if the nodes return without their state",
+         {.nodes = 3, .replicated = 1},
+         test_doubt_outlasts_lost_state},
         {"forced-quorum-frozen",
          "a frozen group is restarted, because a lost node may have served it",
          {.nodes = 3, .freeze_timeout = {45000000}, .uses_epoch = true},

@@ -112,6 +112,29 @@ static void test_stale_frozen_owner_is_elected(struct scenario_context *s)
                         "the failover was canceled although another node had served clients");
 }
 
+/* The gateway answers before the peer, which has served the group. The peer may also have stopped the group
+ * again, have rebooted, or stay off. */
+static void test_served_group_restarts_after_ping(struct scenario_context *s)
+{
+        span began = world_now(s->w);
+        uint32_t variant = world_random(s->w, 4);
+
+        world_isolate_node(s->w, 0, true);
+        world_cut_arbiter_link(s->w, 0, true);
+        scenario_run_for(s, span_s(7));
+        scenario_expect_holder(s, 0, 1);
+        if (variant == 1)
+                scenario_issue_command(s, COMMAND_STANDBY, 0, 1, SPAN_ZERO);
+        if (variant >= 2)
+                world_power_off(s->w, 1);
+        if (variant == 2)
+                world_power_on(s->w, 1);
+        reconnect_ping_targets_first(s, 0, span_s(1), span_ms(world_random(s->w, 2500)));
+        scenario_run_for(s, span_s(20));
+        scenario_expect_holder(s, 0, 0);
+        scenario_expect(s, world_group_started_at(s->w, 0, 0).us > began.us, "group0 was not restarted");
+}
+
 static void test_returning_node_keeps_leader(struct scenario_context *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -506,6 +529,14 @@ const struct scenario scenarios_freeze[] = {
          "a new leader does not take its frozen group back after another node has served it",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},
          test_stale_frozen_owner_is_elected},
+        {"freeze-ping-outdated",
+         "a service that the peer has served is restarted, even if the ping targets answer first",
+         {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START, .uses_epoch = true},
+         test_served_group_restarts_after_ping},
+        {"freeze-ping-unresumable",
+         "with the ping arbiter, a short fault does not restart a service that is not resumable",
+         {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START, .uses_epoch = true},
+         test_short_disturbances},
         {"freeze-listens",
          "a node that returns from isolation does not replace the current leader",
          {.nodes = 2, .arbiter = &arbiter_ping, WITH_SLOW_START},

@@ -190,11 +190,9 @@ static void test_stale_replica_returns_alone(struct scenario_context *s)
 
 /* Tests replication rule K3. Node 1 leaves cleanly, so node 0 continues without an election and the term does
  * not rise. Both nodes then go down, and node 1 returns first. The terms do not show which node has the newer
- * data, so an operator must decide. */
+ * data, so node 1 must wait for node 0. */
 static void test_stale_replica_after_shutdown(struct scenario_context *s)
 {
-        char text[CLUSTER_TEXT_SIZE];
-
         world_shut_down_node(s->w, 1);
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, 0);
@@ -206,21 +204,8 @@ static void test_stale_replica_after_shutdown(struct scenario_context *s)
         world_issue_command(s->w, 1,
                             (struct cluster_command){.type = COMMAND_CONFIRM_OFF, .id = 1, .node = 0});
         scenario_run_for(s, span_s(3));
-        world_power_on(s->w, 0);
-        scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, NODE_NONE);
-        uint8_t leader = world_leader(s->w);
-        scenario_expect(s, leader != NODE_NONE, "the cluster has no leader");
-        if (leader == NODE_NONE)
-                return;
-        cluster_group_state(world_node_cluster(s->w, leader), 0, (instant){INT64_MAX / 2}, text,
-                            sizeof(text));
-        scenario_expect(s,
-                        strstr(text, "an operator must choose") &&
-                                strstr(text, "haven move group0 alpha --accept-loss"),
-                        "unexpected status of group0: %s", text);
-        /* alpha has all writes, so none is lost */
-        scenario_issue_command(s, COMMAND_ACCEPT_LOSS, 0, 0, SPAN_ZERO);
+        world_power_on(s->w, 0);
         scenario_run_for(s, span_s(8));
         scenario_expect_sync_set(s, 3);
         scenario_expect_writes(s, span_ms(100));
@@ -593,7 +578,7 @@ const struct scenario scenarios_replication[] = {
          "K2: an isolated primary cannot drop its synchronous replica before fencing it", PAIR_WITH_FENCING,
          test_isolated_in_sync_set_change},
         {"replication-unknown-newest-needs-operator",
-         "K3: an operator must choose the primary if it is unknown which node has the newest data",
+         "K3: a node that might lack the newest data waits for an operator, or for its peer",
          PAIR_WITH_FENCING, test_stale_replica_after_shutdown},
         {"replication-unsaved-removal-is-not-promoted",
          "K3: a replica that could not save its removal from the synchronous set is not promoted",

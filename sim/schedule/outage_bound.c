@@ -115,6 +115,11 @@ static int allowed_extra_starts(const struct schedule *s, const struct disturban
         if (may_reach_freeze_timeout(s, t, g))
                 return waits + 1 +
                        (back && (has_failover_begun(s, t, g) || (with && has_failover_begun(s, t, 0))));
+        /* The holder's lease lapsed during the election, and its silent peer might have served (rule 41). */
+        if (s->c.uses_epoch && s->c.nodes % 2 == 0 &&
+            (s->c.arbiter == &arbiter_none || s->c.arbiter == &arbiter_ping) &&
+            !(t->nodes >> t->holder[g] & 1) && world_time_without_lease(s->w, g).us > 0)
+                return waits + 1;
         /* A process that uses the epoch as a fencing token cannot resume under a new epoch, so the failback
          * restarts it. */
         return waits + (s->c.uses_epoch && back && has_failover_completed(s, t, g));

@@ -170,7 +170,10 @@ void world_update_time_stats(struct world *w, int64_t until)
                 uint8_t a, b;
                 int n = world_count_holders(w, g, &a, &b);
                 bool both = n > 1 && !all_started_as_everywhere(w, g);
-                if (!is_group_serving_clients(w, g))
+                bool serving = is_group_serving_clients(w, g);
+                for (uint8_t i = 0; serving && w->config.uses_epoch && i < w->config.nodes; i++)
+                        w->machine[i].held[g].superseded = !world_node_serves_group(w, i, g);
+                if (!serving)
                         w->unserved[g] += until - w->accounted;
                 if (n == 0)
                         w->unheld[g] += until - w->accounted;
@@ -289,8 +292,9 @@ void world_check_frozen_group_resume(struct world *w, const struct machine *m, u
                 world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
                                             "a group that depends on its epoch resumes under another one",
                                             machine_index(w, m), NODE_NONE);
-        /* With a weak arbiter, one side of a partition does not know what the other side has done. */
-        if (!has_weak_arbiter(w) && epoch_compare(w->served[g], epoch) > 0)
+        /* With a weak arbiter, a resumable group does not wait to learn what the other side has done. A later
+         * epoch can also stem from a split brain through which this node has kept the group (rule 25). */
+        if ((m->held[g].superseded || !has_weak_arbiter(w)) && epoch_compare(w->served[g], epoch) > 0)
                 world_record_node_violation(w, VIOLATION_EPOCH_REUSED,
                                             "a frozen group resumes after another node has served it",
                                             machine_index(w, m), NODE_NONE);

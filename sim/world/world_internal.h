@@ -90,6 +90,7 @@ struct event_queue_entry {
 
 /* The real state of one group on one machine. */
 struct sim_group_state {
+        bool superseded; /* Another node has served the group since this node last did. */
         /* The resources that may run on only one node at a time are active on this machine. */
         bool exclusive;
         bool everywhere; /* the group was started with the setting `everywhere` (all nodes) */

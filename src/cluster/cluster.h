@@ -216,6 +216,7 @@ struct cluster_event {
          * and `group` is ignored. Otherwise 0. */
         uint32_t lock;
         struct epoch epoch;
+        uint32_t repair; /* CLUSTER_EV_FAILED: as in struct group_report */
         /* The event's boolean result, such as eligible, fenced, or vote granted by a weak arbiter. See enum
          * cluster_event_type. */
         bool yes;

@@ -233,6 +233,16 @@ const struct group_report *peer_group_report(const struct cluster *c, uint8_t no
  * node. */
 struct group_report cluster_group_report(const struct cluster *c, uint8_t node, uint8_t group);
 
+static inline uint64_t group_node_mask(const struct cluster *c, uint8_t g)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+        uint64_t nodes = 0;
+
+        for (uint8_t i = 0; i < group->node_count; i++)
+                nodes |= 1ULL << group->node[i];
+        return nodes & ~c->settings->vacant;
+}
+
 /* placement/leader_decisions.c */
 void leader_make_decisions(struct cluster *c);
 uint64_t leader_groups_on_node(const struct cluster *c, uint8_t node);
@@ -291,6 +301,8 @@ enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, con
                                          uint8_t node);
 void replication_update_as_leader(struct cluster *c);
 void replication_clear_sync_sets(struct cluster *c);
+/* Returns this node's value of `last_known` for the entry `next` of a version that it is about to adopt. */
+struct last_sync_set replication_last_known_set(const struct cluster *c, const struct assignment *next);
 /* Records that the primary has exited. Other nodes are then preferred, and repeated exits delay restarts. */
 void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a);
 bool replication_has_primary_just_exited(const struct cluster *c, uint8_t g, uint8_t node);

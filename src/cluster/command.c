@@ -136,6 +136,7 @@ static enum command_error apply_group_command(struct cluster *c, const struct cl
                 a->failed = 0;
                 set_move_target(c, (uint8_t)g, NODE_NONE);
                 failure_policy_unblock_group(c, (uint8_t)g);
+                a->repair = 0;
                 if (c->settings->group[g].everywhere)
                         everywhere_renew_epoch(c, (uint8_t)g);
                 c->tracking[g].refused_until = INSTANT_LONG_AGO;

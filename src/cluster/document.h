@@ -83,6 +83,14 @@ struct migration {
         struct epoch epoch; /* the target's epoch; none: no migration is in progress */
 };
 
+/* What one node knew before a group's synchronous set was cleared (replication rule K15). */
+struct last_sync_set {
+        uint8_t node;
+        struct version version;
+        uint64_t voters;
+        uint64_t set; /* 0: there is no record */
+};
+
 /* The replicated state's entry for one group or lock. */
 struct assignment {
         uint32_t group; /* text_hash() of the group's name */
@@ -108,7 +116,7 @@ struct assignment {
          * docs/internals/rules.md). */
         /* The synchronous set: bit i is set if node i has every acknowledged write. If both `sync_set` and
          * `serial` are 0, the initial data has not been chosen yet. If only `sync_set` is 0, it is unknown
-         * which node has the latest data, and an operator must choose. */
+         * which node has the latest data, until rule K15 or an operator decides. */
         uint64_t sync_set;
         /* Sequence number of the last change to `sync_set`. It only increases. */
         uint32_t serial;
@@ -118,6 +126,11 @@ struct assignment {
         struct epoch data_choice;
         /* The group has mirrors, and has not run since an operator forced the quorum (rule 48). */
         bool files_in_doubt;
+        /* Saved with the state, but not replicated: a node keeps its own value when it adopts a version. */
+        struct last_sync_set last_known;
+        /* text_hash() of the resource that an operator must repair on `repair_node` (rule 51), or 0. */
+        uint32_t repair;
+        uint8_t repair_node;
         /* If this entry is a lock (groups/lock.c), its name including LOCK_NAME_PREFIX; "" for a group. The
          * name is stored here because no configuration file contains it. */
         char lock[DOCUMENT_NAME_SIZE];

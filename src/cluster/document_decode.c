@@ -164,6 +164,12 @@ static void decode_group_field(enum group_field tag, struct reader *r, struct as
                 fail_unless(r, !epoch_is_none(a->data_choice));
                 break;
         case GROUP_FIELD_FILES_IN_DOUBT: a->files_in_doubt = true; break;
+        case GROUP_FIELD_LAST_SYNC_SET: fail_unless(r, last_sync_set_get(r, &a->last_known)); break;
+        case GROUP_FIELD_REPAIR:
+                a->repair_node = decode_node_index(r);
+                a->repair = reader_get_u32(r);
+                fail_unless(r, a->repair != 0);
+                break;
         case GROUP_FIELD_COUNT: break;
         }
 }

@@ -114,6 +114,17 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
         }
         if (a->files_in_doubt)
                 writer_end_part(w, writer_begin_field(w, GROUP_FIELD_FILES_IN_DOUBT));
+        if (a->last_known.set) {
+                content = writer_begin_field(w, GROUP_FIELD_LAST_SYNC_SET);
+                last_sync_set_put(w, &a->last_known);
+                writer_end_part(w, content);
+        }
+        if (a->repair) {
+                content = writer_begin_field(w, GROUP_FIELD_REPAIR);
+                writer_put_u8(w, a->repair_node);
+                writer_put_u32(w, a->repair);
+                writer_end_part(w, content);
+        }
 }
 
 static void put_groups(struct writer *w, const struct document *d)

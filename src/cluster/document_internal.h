@@ -62,6 +62,8 @@ enum group_field {
         GROUP_FIELD_MIGRATION,   /* source u8, target u8, source_epoch, epoch; requires FEATURE_MIGRATION */
         GROUP_FIELD_DATA_CHOICE, /* epoch; omitted if there is none */
         GROUP_FIELD_FILES_IN_DOUBT, /* a flag without content */
+        GROUP_FIELD_LAST_SYNC_SET,  /* node u8, version, voters u64, set u64 */
+        GROUP_FIELD_REPAIR,         /* node u8, resource u32 */
         GROUP_FIELD_COUNT
 };
 

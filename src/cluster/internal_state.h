@@ -33,6 +33,7 @@ struct group_freeze_state {
         /* An epoch that was assigned to this node, but whose start has not finished. No client was served
          * under it, so that failover can still be canceled. */
         struct epoch unserved;
+        struct epoch served; /* the last epoch under which this haven-core has served the group */
         /* If the group's processes are kept frozen for a failback (freeze/park.h), the ended epoch under
          * which they ran. Otherwise none. */
         struct epoch parked;
@@ -95,8 +96,9 @@ struct group_ownership {
         /* The last start attempt, on any node, found that another host uses the group's address. Used only
          * for status output. */
         bool address_conflict;
-        char failure[CLUSTER_TEXT_SIZE]; /* the cause of the last failure */
-        char degraded_reason[160]; /* with `degraded`: why this node is degraded or cannot run the group */
+        char failure[CLUSTER_TEXT_SIZE];             /* the cause of the last failure */
+        uint32_t repair;                             /* as in struct group_report */
+        char degraded_reason[2 * CLUSTER_TEXT_SIZE]; /* why this node is degraded or cannot run the group */
         /* If `degraded` is set: the cause is that files of the group are missing on this node. */
         bool files_missing;
         uint8_t partial; /* this and the next two are from the last CLUSTER_EV_ELIGIBILITY */

@@ -112,6 +112,7 @@ struct replica_report {
         /* The replicas to which the owner can hand the synchronous role (replication rule K13); 0 unless
          * `requested` is set. */
         uint64_t candidates;
+        struct last_sync_set last_known;
 };
 
 /* A node's progress in a live migration (groups/migration.c). */
@@ -179,7 +180,8 @@ static inline void verification_add_to_masks(struct verification_masks *m, size_
 struct group_report {
         uint32_t group; /* text_hash() of the group's name */
         enum ownership_state state;
-        /* The epoch under which the node holds the group. It is meaningless in the state OWNERSHIP_NONE. */
+        /* The epoch under which the node holds the group. In the state OWNERSHIP_NONE, the node has served
+         * the group under no later epoch since its haven-core started (rule 41). */
         struct epoch epoch;
         /* The highest epoch that has ended on the node. The node never starts the group under it again. */
         struct epoch sealed;
@@ -205,6 +207,7 @@ struct group_report {
         bool pinned;
         /* The number of connections that the node keeps after it has released the group (groups/keep.c). */
         uint32_t kept;
+        uint32_t repair; /* text_hash() of the resource that needs a manual repair (rule 51), or 0 */
 };
 
 /* The types of operator commands, which a node forwards to the leader. */

@@ -395,6 +395,9 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @group: The group was stopped with `haven stop`, or has `initial-state = stopped`.
          * Remedy: Run `haven start`. */
         [CODE_STOPPED_BY_OPERATOR] = "stopped-by-operator",
+        /* Manual: @group: A file system has errors that the automatic check cannot repair.
+         * Remedy: Run the command that `haven status` shows on the group's node, and then `haven clear GROUP`. */
+        [CODE_REPAIR_REQUIRED] = "repair-required",
         /* Manual: @group: A group named in this group's `after` or `stop-with` setting was stopped with `haven stop`.
          * Remedy: Run `haven start` for the stopped group. */
         [CODE_DEPENDENCY_STOPPED] = "dependency-stopped",

@@ -17,3 +17,20 @@ struct version version_get(struct reader *r)
         v.n = reader_get_u32(r);
         return v;
 }
+
+void last_sync_set_put(struct writer *w, const struct last_sync_set *last)
+{
+        writer_put_u8(w, last->node);
+        version_put(w, last->version);
+        writer_put_u64(w, last->voters);
+        writer_put_u64(w, last->set);
+}
+
+bool last_sync_set_get(struct reader *r, struct last_sync_set *ret_last)
+{
+        ret_last->node = reader_get_u8(r);
+        ret_last->version = version_get(r);
+        ret_last->voters = reader_get_u64(r);
+        ret_last->set = reader_get_u64(r);
+        return ret_last->set != 0;
+}

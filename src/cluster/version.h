@@ -7,3 +7,6 @@
 void version_put(struct writer *w, struct version v);
 /* Reads a version. The caller must check that `author` is a valid node index. */
 struct version version_get(struct reader *r);
+void last_sync_set_put(struct writer *w, const struct last_sync_set *last);
+/* Returns false if the record is invalid. */
+bool last_sync_set_get(struct reader *r, struct last_sync_set *ret_last);

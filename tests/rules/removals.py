@@ -512,6 +512,8 @@ REMOVALS = [
      "return cluster_has_lease(c, resumed) && ", "return ", "freeze-timeout"),
     ("freeze: a group resumes on a node that is not the owner", 41, "src/cluster/freeze/freeze.c",
      "        return is_self(c, a->owner) && a->from == NODE_NONE;", "        return true;", "freeze-three-nodes"),
+    ("freeze: a service resumes while its possible successor is silent", 41, "src/cluster/freeze/freeze.c",
+     "!have_successors_reported(c, g)", "false", "freeze-ping-outdated"),
     ("freeze: a group is handed back from any later epoch", 42, "src/cluster/freeze/handback.c",
      "if (epoch_equal(h->former, ret_former->epoch) && epoch_equal(h->successor, a->epoch))", "if (h)", "freeze-outdated"),
     ("freeze: a successor that serves gives the group up", 42, T, " && !freeze_refuses_handback(c, g, a)", "", "freeze-race-slow-link"),

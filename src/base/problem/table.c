@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define PROBLEM(name, code, severity, ...)                                                                   \
         const struct problem_type name = {code, SEVERITY_##severity, __VA_ARGS__};
@@ -110,8 +111,12 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         p->confirmed = instant_reached(to->now, instant_add(e->since, span_s(type->delay_s)));
         text_copy(p->remedy, sizeof(p->remedy), type->remedy);
         va_start(args, format);
-        vsnprintf(p->cause, sizeof(p->cause), format, args);
+        bool truncated = vsnprintf(p->cause, sizeof(p->cause), format, args) >= (int)sizeof(p->cause);
         va_end(args);
+        /* A command that is cut off could do something else, so its clause is dropped. */
+        char *clause = truncated ? strrchr(p->cause, ';') : NULL;
+        if (clause && strstr(clause, " '"))
+                *clause = '\0';
         text_trim_partial_utf8(p->cause);
         text_sanitize(p->cause);
         return p;

@@ -93,6 +93,7 @@ static void force_quorum(struct cluster *c, uint32_t wall_clock_s)
         uint32_t term = c->state.term + FORCED_TERM_INCREMENT;
         uint64_t survivors = surviving_voters(c);
 
+        doubt_all_copies(c);
         election_raise_term(c, wall_clock_s > term ? wall_clock_s : term);
         membership_record_members(c);
         for (uint64_t left = c->declared_off; left; left &= left - 1)
@@ -105,7 +106,6 @@ static void force_quorum(struct cluster *c, uint32_t wall_clock_s)
         cluster_log(
                 c, EVENT_QUORUM, CODE_QUORUM_FORCED, cluster_node_name(c, c->settings->self),
                 "an operator confirmed that all missing nodes are off, so the remaining nodes continue without them; a missing node gets its vote back when it returns");
-        doubt_all_copies(c);
         c->campaign_due = c->now;
 }
 

@@ -180,7 +180,12 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
                         c->weak_commit.term, c->weak_commit.author, c->weak_commit.n, d->version.term,
                         d->version.author, d->version.n);
         c->weak_commit = (struct version){0};
+        struct last_sync_set own[DOCUMENT_GROUPS_MAX] = {0};
+        for (uint8_t i = 0; i < d->group_count; i++)
+                own[i] = replication_last_known_set(c, &d->group[i]);
         document_copy(&c->state.document, d);
+        for (uint8_t i = 0; i < d->group_count; i++)
+                c->state.document.group[i].last_known = own[i];
         membership_apply_timing(c);
         cluster_request_save(c);
 }
@@ -226,13 +231,13 @@ void leader_start_term(struct cluster *c)
         c->quorum_logged = true;
         c->commit_after =
                 version_equal(c->committed.version, d->version) ? INSTANT_LONG_AGO : c->failover_after;
+        if (!c->has_newest_state)
+                replication_clear_sync_sets(c);
         membership_record_members(c);
         d->version = (struct version){.term = c->state.term, .author = c->settings->self, .n = 1};
         membership_init_timing(c);
         if (c->weakly_elected)
                 fencing_assume_silent_nodes_active(c);
-        if (!c->has_newest_state)
-                replication_clear_sync_sets(c);
         /* The state now counts as the newest. If it might have been outdated, replication_clear_sync_sets()
          * has cleared its lists of synchronous replicas, so that no stale replica is promoted (replication
          * rule K3). */

@@ -38,6 +38,15 @@ static bool has_unfreezable_dependency(const struct cluster *c, uint8_t g)
         return false;
 }
 
+/* With a weak arbiter, the replicated state does not show whether another node has served the group. A service
+ * that is not resumable therefore depends on the reports of the other nodes (rule 41). Returns those nodes. */
+static uint64_t possible_successors(const struct cluster *c, uint8_t g)
+{
+        if (!c->settings->group[g].unresumable || arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
+                return 0;
+        return group_node_mask(c, g) & ~(1ULL << c->settings->self);
+}
+
 static bool can_freeze(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -48,6 +57,12 @@ static bool can_freeze(const struct cluster *c, uint8_t g)
         /* A weak arbiter cannot prove that no other node has changed the data. */
         if (group->replicated && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK)
                 return false;
+        /* A node that was offline before the disturbance is not going to report after it. */
+        for (uint64_t left = possible_successors(c, g); left; left &= left - 1)
+                if (instant_before(instant_add(c->peer[__builtin_ctzll(left)].heard,
+                                               span_multiply(c->timing.dead, 2)),
+                                   c->shared.lease_end))
+                        return false;
         return t->state == OWNERSHIP_STARTED && !has_unfreezable_dependency(c, g) && freeze_is_supported(c);
 }
 
@@ -62,6 +77,7 @@ bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
         ownership->freezing = (struct group_freeze_state){.phase = FREEZE_PENDING,
                                                           .since = c->now,
                                                           .ready_since = c->now,
+                                                          .served = ownership->epoch,
                                                           .resumed = ownership->freezing.resumed};
         ownership->adopted = false;
         ownership_set_state(c, g, OWNERSHIP_STARTING);
@@ -126,6 +142,8 @@ void freeze_track_group(struct cluster *c, uint8_t g, const struct assignment *a
                 t->freezing.disconnected_until = instant_add(c->now, span_multiply(c->timing.dead, 2));
         bool idle = t->state == OWNERSHIP_NONE ||
                     (t->state == OWNERSHIP_STOPPING && !epoch_is_none(t->freezing.unserved));
+        if (t->state == OWNERSHIP_STARTED)
+                t->freezing.served = t->epoch;
         if (t->state == OWNERSHIP_STARTED)
                 t->freezing.unserved = (struct epoch){0};
         else if (idle && a && is_self(c, a->owner) && a->owner_boot == c->self.boot &&
@@ -204,7 +222,8 @@ static bool is_taken_over(const struct cluster *c, uint8_t g)
                 const struct group_report *report = peer_group_report(c, i, g);
                 if (!is_self(c, i) && epoch_compare(report->epoch, c->ownership[g].epoch) > 0 &&
                     (report->state == OWNERSHIP_STARTED || report->state == OWNERSHIP_FAILED ||
-                     freeze_is_reported(report)))
+                     freeze_is_reported(report) ||
+                     (report->state == OWNERSHIP_NONE && possible_successors(c, g))))
                         return true;
         }
         return false;
@@ -276,19 +295,29 @@ const char *freeze_forced_stop_reason(struct cluster *c, uint8_t g)
 static bool keeps_group_after_partition(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && c->role == ROLE_LEADER && a &&
-               is_self(c, a->owner) && a->from == NODE_NONE && !c->settings->group[g].mirrors;
+               is_self(c, a->owner) && a->from == NODE_NONE && !c->settings->group[g].mirrors &&
+               !c->settings->group[g].unresumable;
 }
 
 /* Returns why the frozen group cannot be resumed under its epoch, or NULL. */
 static const char *cannot_resume_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
+        const struct group_freeze_state *f = &c->ownership[g].freezing;
+        span wait = RESUME_PERMISSION_TIMEOUT;
+
         if (is_taken_over(c, g) && !keeps_group_after_partition(c, g, a))
                 return "another node has taken over the group";
+        for (uint64_t left = possible_successors(c, g); left; left &= left - 1)
+                if (!instant_before(c->peer[__builtin_ctzll(left)].first_heard, f->since))
+                        return "another node has restarted, and might have served the group before that";
         if (!a || !may_regain_group(c, g, a))
                 return "the group is no longer assigned to this node";
-        if (instant_reached(c->now,
-                            instant_add(c->ownership[g].freezing.ready_since, RESUME_PERMISSION_TIMEOUT)))
-                return "the cluster leader has not allowed this node to resume the frozen group";
+        /* After a brief freeze, a silent node has more likely failed than been cut off. */
+        if (possible_successors(c, g) && arbiter_is_split_brain_possible(c))
+                wait = span_min(wait, span_add(span_between(f->since, f->ready_since),
+                                               span_multiply(c->timing.dead, 2)));
+        if (instant_reached(c->now, instant_add(f->ready_since, wait)))
+                return "the other nodes have not confirmed that this node may resume the frozen group";
         return NULL;
 }
 
@@ -333,6 +362,20 @@ static bool all_voters_have_newest_state(const struct cluster *c)
         return true;
 }
 
+/* Returns whether all possible successors are on this side of any partition, and do not hold the group.
+ * is_taken_over() then knows whether they have served it. */
+static bool have_successors_reported(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t left = possible_successors(c, g); left; left &= left - 1) {
+                uint8_t node = (uint8_t)__builtin_ctzll(left);
+                if (!peer_heard_within(c, node, c->timing.election) ||
+                    !version_equal(c->peer[node].status.newest, c->state.document.version) ||
+                    peer_group_report(c, node, g)->state != OWNERSHIP_NONE)
+                        return false;
+        }
+        return true;
+}
+
 /* Returns whether the replicated state allows this node to resume the group (rule 41). */
 static bool may_resume(const struct cluster *c, const struct assignment *a)
 {
@@ -357,7 +400,7 @@ void freeze_update_group(struct cluster *c, uint8_t g, const struct assignment *
         if (end_epoch_if_unresumable(c, g, a))
                 return;
         if (!ready || ownership->freezing.phase != FREEZE_DONE || !may_resume(c, a) ||
-            ownership_start_blocked_reason(c, g, a))
+            !have_successors_reported(c, g) || ownership_start_blocked_reason(c, g, a))
                 return;
         if (instant_before(c->now, instant_add(ownership->freezing.resumed, RESUME_INTERVAL_MIN)))
                 return;

@@ -75,7 +75,7 @@ const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node)
                     has_failed_to_stop_on(c, g, node) && can_fence(c, node))
                         return "a group could not be stopped there (setting 'on-stop-failure = fence')";
                 if (group->policy.on_failure == ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
-                    can_fence(c, node))
+                    !cluster_group_report(c, node, g).repair && can_fence(c, node))
                         return "a group has failed there (setting 'on-failure = fence')";
         }
         return NULL;
@@ -83,8 +83,8 @@ const char *failure_policy_fence_reason(const struct cluster *c, uint8_t node)
 
 bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        return c->settings->group[g].policy.on_failure == ON_FAILURE_BLOCK && a->owner != NODE_NONE &&
-               has_failed_on(c, g, a->owner) &&
+        return (c->settings->group[g].policy.on_failure == ON_FAILURE_BLOCK || a->repair) &&
+               a->owner != NODE_NONE && has_failed_on(c, g, a->owner) &&
                epoch_equal(cluster_group_report(c, a->owner, g).epoch, a->epoch);
 }
 
@@ -93,7 +93,8 @@ bool failure_policy_blocks_group(const struct cluster *c, uint8_t g, const struc
 static bool waits_for_fencing(const struct cluster *c, uint8_t g, uint8_t node)
 {
         return c->settings->group[g].policy.on_failure == ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
-               can_fence(c, node) && c->peer[node].fencing.failures < 2 &&
+               !cluster_group_report(c, node, g).repair && can_fence(c, node) &&
+               c->peer[node].fencing.failures < 2 &&
                (c->peer[node].fencing.running || fencing_is_node_off(c, node) ||
                 !cluster_fence_limit_reached(c, node, c->now));
 }
@@ -103,7 +104,7 @@ bool failure_policy_forbids_move(const struct cluster *c, uint64_t unit, enum pl
         for (; unit; unit &= unit - 1) {
                 uint8_t g = (uint8_t)__builtin_ctzll(unit);
                 const struct assignment *a = group_assignment(c, g);
-                if (group_policy_moves_on_failure(&c->settings->group[g].policy) || a->owner == NODE_NONE)
+                if (a->owner == NODE_NONE)
                         continue;
                 enum eligibility p = eligibility_of_node(c, g, a->owner);
                 bool by_operator = why == PLACEMENT_MANUAL_MOVE || why == PLACEMENT_DISABLED ||
@@ -121,7 +122,7 @@ void failure_policy_apply(struct cluster *c, uint8_t g, uint8_t node)
         const struct cluster_group *group = &c->settings->group[g];
         struct member *m = &c->state.document.member[node];
 
-        if (group->policy.on_failure == ON_FAILURE_BLOCK)
+        if (group->policy.on_failure == ON_FAILURE_BLOCK || cluster_group_report(c, node, g).repair)
                 return;
         leader_record_failure(c, g, node, "failed while running on");
         if (group->policy.on_failure != ON_FAILURE_STANDBY || m->standby ||

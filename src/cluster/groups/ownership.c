@@ -107,12 +107,14 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
         bool silent = (t->state == OWNERSHIP_WARM &&
                        (is_preparing_for_switchover(c, g) || migration_delays_ready_report(c, g))) ||
                       (t->state == OWNERSHIP_STOPPING && t->released);
+        bool idle = silent || t->state == OWNERSHIP_NONE;
         enum migration_phase phase = migration_reported_phase(c, g);
 
         return (struct group_report){
                 .group = c->settings->group[g].id,
                 .state = silent ? OWNERSHIP_NONE : t->state,
-                .epoch = t->epoch,
+                .epoch = idle && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK ? t->freezing.served
+                                                                                : t->epoch,
                 .sealed = t->sealed,
                 .degraded = t->degraded,
                 .out_of_service = t->out_of_service,
@@ -124,6 +126,7 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .verification = t->verification,
                 .pinned = t->pinned,
                 .kept = t->kept,
+                .repair = t->state == OWNERSHIP_FAILED ? t->repair : 0,
                 .migration = phase,
                 .migration_epoch = phase ? t->migration.record.epoch : (struct epoch){0}};
 }

@@ -167,7 +167,10 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
                 ownership->warm_ready = true;
                 ownership_set_state(c, g, OWNERSHIP_WARM);
                 break;
-        case CLUSTER_EV_SERVING: ownership->freezing.unserved = (struct epoch){0}; break;
+        case CLUSTER_EV_SERVING:
+                ownership->freezing.served = event->epoch;
+                ownership->freezing.unserved = (struct epoch){0};
+                break;
         case CLUSTER_EV_STARTED:
                 ownership->freezing.resuming &= !event->yes;
                 /* An adopted group was never stopped, so do not report a start. */
@@ -182,6 +185,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_ADDRESS_CONFLICT: on_start_failed_or_refused(c, g, event, text); break;
         case CLUSTER_EV_FAILED:
+                ownership->repair = event->repair;
                 cluster_log(c, EVENT_GROUP_FAILED, CODE_RUN_FAILED, group_name_at(c, g), "failed on %s: %s",
                             cluster_node_name(c, c->settings->self), text);
                 if (ownership->freezing.phase != FREEZE_NONE)

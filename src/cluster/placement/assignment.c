@@ -178,11 +178,33 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
         return false;
 }
 
+/* Rule 41: a frozen service that the other side of a partition has taken over cannot resume. Recording that
+ * side's failover spares the group a restart. Returns whether the assignment was changed. */
+static bool adopt_failover_of_frozen_group(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        if (!is_self(c, a->owner) || a->from != NODE_NONE || c->ownership[g].freezing.phase != FREEZE_DONE ||
+            !c->settings->group[g].unresumable || arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++) {
+                struct group_report h = cluster_group_report(c, i, g);
+                if (!peer_is_online(c, i) || h.state != OWNERSHIP_STARTED ||
+                    epoch_compare(h.epoch, a->epoch) <= 0)
+                        continue;
+                struct assignment *edit = edit_group_assignment(c, g);
+                add_unconfirmed_stop(c, edit, a->owner, a->owner_boot, a->epoch);
+                edit->owner = i;
+                edit->owner_boot = cluster_node_boot_count(c, i);
+                edit->epoch = h.epoch;
+                return true;
+        }
+        return false;
+}
+
 void leader_resolve_split_before_commit(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = group_assignment(c, g);
-                if (a && a->unconfirmed_count)
+                if (a && !adopt_failover_of_frozen_group(c, g, a))
                         (void)resolve_split_brain(c, g, a);
         }
 }
@@ -270,6 +292,14 @@ static void check_owner_for_failure(struct cluster *c, uint8_t g, const struct a
                 c->tracking[g].refusals = 0;
                 if (a->files_in_doubt)
                         edit_group_assignment(c, g)->files_in_doubt = false;
+        }
+        /* Rule 51. A group starts despite the record if a reload has removed the resource. */
+        if (h.repair != a->repair && epoch_equal(h.epoch, a->epoch) &&
+            (h.repair || h.state == OWNERSHIP_STARTED)) {
+                struct assignment *edit = edit_group_assignment(c, g);
+                edit->repair = h.repair;
+                edit->repair_node = a->owner;
+                edit->failed = 0;
         }
         if (h.state == OWNERSHIP_FAILED && epoch_equal(h.epoch, a->epoch) && !failed_on_owner)
                 failure_policy_apply(c, g, a->owner);
@@ -434,7 +464,8 @@ bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignmen
         if (a->unconfirmed_count && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK &&
             resolve_split_brain(c, g, a))
                 return false;
-        if (!suspended && freeze_try_return_to_old_owner(c, g, a))
+        if (adopt_failover_of_frozen_group(c, g, a) ||
+            (!suspended && freeze_try_return_to_old_owner(c, g, a)))
                 return false;
         leader_expire_failures(c, g, a);
         clear_switchover_source_if_done(c, g, a);

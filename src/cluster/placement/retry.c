@@ -38,6 +38,11 @@ static bool has_record(const struct assignment *a, uint8_t node)
         return a && a->failed & 1ULL << node;
 }
 
+static bool awaits_repair_elsewhere(const struct assignment *a, uint8_t node)
+{
+        return a && a->repair && a->repair_node != node;
+}
+
 static bool is_in_progress(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         struct group_report h = cluster_group_report(c, node, g);
@@ -52,7 +57,7 @@ static bool is_in_progress(const struct cluster *c, uint8_t g, const struct assi
 
 bool retry_is_node_marked_failed(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
-        return has_record(a, node) && !is_in_progress(c, g, a, node);
+        return awaits_repair_elsewhere(a, node) || (has_record(a, node) && !is_in_progress(c, g, a, node));
 }
 
 bool retry_has_not_recovered(const struct cluster *c, uint8_t g, uint8_t node)
@@ -66,6 +71,7 @@ bool retry_has_not_recovered(const struct cluster *c, uint8_t g, uint8_t node)
 bool retry_is_due(const struct cluster *c, uint8_t g, uint8_t node)
 {
         return retry_is_enabled(c, g) && cluster_group_report(c, node, g).state == OWNERSHIP_NONE &&
+               !awaits_repair_elsewhere(group_assignment(c, g), node) &&
                instant_reached(c->now, c->tracking[g].retry.due[node]);
 }
 

@@ -245,13 +245,17 @@ static struct mirror_verdict judge_forked_node(const struct mirror_facts *f)
 /* After a forced quorum, only the other copies can tell what this node has missed (M36). */
 static struct mirror_verdict judge_after_forced_quorum(const struct mirror_facts *f)
 {
+        struct mirror_verdict v = verdict(f->peer_count ? MIRROR_READY : MIRROR_MAY_BE_OUTDATED, -1);
+
         for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++) {
+                if (!has_reported(p) && !p->offline)
+                        return verdict(MIRROR_AWAITS_REPORT, p->node);
                 if (!has_reported(p) || p->report.content != MIRROR_CONTENT_COPY)
-                        return verdict(MIRROR_MAY_BE_OUTDATED, -1);
-                if (knows_later_timeline(p, &f->copy))
+                        v = verdict(MIRROR_MAY_BE_OUTDATED, -1);
+                else if (knows_later_timeline(p, &f->copy))
                         return verdict(MIRROR_PEER_IS_NEWER, p->node);
         }
-        return verdict(f->peer_count ? MIRROR_READY : MIRROR_MAY_BE_OUTDATED, -1);
+        return v;
 }
 
 static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_facts *f)

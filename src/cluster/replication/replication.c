@@ -486,7 +486,10 @@ struct replica_report replication_build_report(const struct cluster *c, uint8_t 
                                    .position = k->position,
                                    .settled = replication_is_settled(c, g),
                                    .primary_exited = c->ownership[g].primary_exited};
+        const struct assignment *a = group_assignment(c, g);
 
+        if (a && c->valid)
+                s.last_known = a->last_known;
         if (holds_group(c, g)) {
                 s.requested = k->request.requested;
                 s.serial = k->request.serial;

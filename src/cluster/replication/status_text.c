@@ -5,6 +5,8 @@
 
 #include "cluster/append.h"
 
+#define NODE_UNDECIDED DOCUMENT_NODES_MAX
+
 static const char *const replica_state_texts[REPLICA_DATA_STATE_COUNT] = {
         [REPLICA_DATA_UNKNOWN] = "has not reported the state of its data yet",
         [REPLICA_DATA_NONE] = "has no data",
@@ -26,20 +28,24 @@ static void append_nodes(const struct cluster *c, uint64_t nodes, char *text, si
 }
 
 /* Returns the node with the highest replication position among those that could take over the group if an
- * operator accepted the loss of data, or NODE_NONE. */
+ * operator accepted the loss of data, or NODE_NONE. Returns NODE_UNDECIDED if the online copies cannot be
+ * compared. */
 static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         uint8_t found = NODE_NONE;
         uint64_t furthest = 0;
+        bool comparable = true;
 
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
                 struct replica_report copy = replication_node_report(c, node, g);
                 enum eligibility p = eligibility_of_node(c, g, node);
                 if ((p != ELIGIBILITY_OUT_OF_SYNC && p != ELIGIBILITY_NEVER_PROMOTED) ||
-                    copy.state <= REPLICA_DATA_NONE)
+                    copy.state == REPLICA_DATA_NONE)
                         continue;
+                comparable &= copy.state != REPLICA_DATA_UNKNOWN &&
+                              (found == NODE_NONE || (copy.position && furthest));
                 if (found == NODE_NONE || copy.position > furthest ||
                     (copy.position == furthest && p == ELIGIBILITY_OUT_OF_SYNC &&
                      group->never_promoted >> found & 1)) {
@@ -47,7 +53,7 @@ static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
                         furthest = copy.position;
                 }
         }
-        return found;
+        return comparable ? found : NODE_UNDECIDED;
 }
 
 /* Describes how much data is lost if the group continues on `node`. The estimate uses the last positions that
@@ -55,7 +61,7 @@ static uint8_t most_advanced_replica(const struct cluster *c, uint8_t g)
 static void append_data_loss(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
                              char *text, size_t size)
 {
-        uint64_t has = replication_node_report(c, node, g).position, maximum = 0;
+        uint64_t has = node == NODE_UNDECIDED ? 0 : replication_node_report(c, node, g).position, maximum = 0;
         const char *unit = c->settings->group[g].position_unit;
 
         for (uint64_t left = a->sync_set; left; left &= left - 1) {
@@ -76,17 +82,7 @@ static void append_accept_loss_command(const struct cluster *c, uint8_t g, uint8
                                        size_t size)
 {
         append_formatted(text, size, "'haven move %s %s --accept-loss'", c->settings->group[g].name,
-                         cluster_node_name(c, node));
-}
-
-static uint64_t group_node_mask(const struct cluster *c, uint8_t g)
-{
-        const struct cluster_group *group = &c->settings->group[g];
-        uint64_t nodes = 0;
-
-        for (uint8_t i = 0; i < group->node_count; i++)
-                nodes |= 1ULL << group->node[i];
-        return nodes & ~c->settings->vacant;
+                         node == NODE_UNDECIDED ? "NODE" : cluster_node_name(c, node));
 }
 
 /* Explains why a group waits when it is unknown which node has its latest data. replication_clear_sync_sets()
@@ -104,13 +100,13 @@ static void explain_latest_data_unknown(const struct cluster *c, uint8_t g, char
                 append_nodes(c, away, text, size);
                 append_formatted(text, size, ", which might hold newer data than the nodes that are online");
         } else {
-                append_formatted(
-                        text, size,
-                        "it is unknown which node has the latest data of this group; an operator must choose which data to keep");
+                append_formatted(text, size, "it is unknown which node has the latest data of this group");
+                node = NODE_UNDECIDED; /* The positions can belong to different histories. */
         }
         if (node == NODE_NONE)
                 return;
-        append_formatted(text, size, "; to continue with the data on %s, run ", cluster_node_name(c, node));
+        append_formatted(text, size, "; %s, run ",
+                         away ? "only if that data is lost for good" : "after you have compared the copies");
         append_accept_loss_command(c, g, node, text, size);
 }
 
@@ -127,20 +123,21 @@ static enum reason_code explain_no_initial_data(const struct cluster *c, uint8_t
                 else if (state != REPLICA_DATA_NONE)
                         with |= 1ULL << node;
         }
+        uint8_t only = __builtin_popcountll(with) == 1 ? (uint8_t)__builtin_ctzll(with) : NODE_UNDECIDED;
         if (unreachable) {
                 append_formatted(text, size, "the group has never been started; waiting for ");
                 append_nodes(c, unreachable, text, size);
                 append_formatted(text, size, " to report any existing data");
                 if (with) {
                         append_formatted(text, size, "; to start without that data, run ");
-                        append_accept_loss_command(c, g, (uint8_t)__builtin_ctzll(with), text, size);
+                        append_accept_loss_command(c, g, only, text, size);
                 }
                 return CODE_WAITING_FOR_DATA_REPORT;
         }
         append_formatted(text, size, "existing data was found on ");
         append_nodes(c, with, text, size);
         append_formatted(text, size, "; choose the data to keep: ");
-        append_accept_loss_command(c, g, with ? (uint8_t)__builtin_ctzll(with) : 0, text, size);
+        append_accept_loss_command(c, g, only, text, size);
         return CODE_DATA_CHOICE_REQUIRED;
 }
 

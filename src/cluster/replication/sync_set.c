@@ -119,6 +119,7 @@ static void choose_authoritative_copy(struct cluster *c, uint8_t g, uint8_t node
         struct assignment *a = edit_assignment(c, g);
 
         a->sync_set = node_bit(node);
+        a->last_known.set = 0;
         a->initial_data = begin;
         a->serial++; /* Invalidate all earlier requests to change the synchronous set. */
         cluster_log(c, EVENT_REPLICATION, CODE_DATA_SOURCE_CHOSEN, c->settings->group[g].name,
@@ -169,6 +170,7 @@ static void change_sync_set(struct cluster *c, uint8_t g, uint64_t set, uint32_t
         uint64_t gone = a->sync_set & ~set, new = set & ~a->sync_set;
 
         a->sync_set = set;
+        a->last_known.set = 0;
         a->serial = serial;
         for (; gone; gone &= gone - 1)
                 cluster_log(
@@ -192,9 +194,44 @@ static void apply_sync_set_request(struct cluster *c, uint8_t g, const struct as
         change_sync_set(c, g, report.requested, report.serial);
 }
 
+struct last_sync_set replication_last_known_set(const struct cluster *c, const struct assignment *next)
+{
+        const struct document *d = &c->state.document;
+        const struct assignment *a =
+                next->sync_set || !next->serial ? NULL : document_find_group_const(d, next->group);
+
+        if (!a || !c->valid || !epoch_equal(a->data_choice, next->data_choice))
+                return (struct last_sync_set){0};
+        if (a->sync_set == 0)
+                return a->last_known;
+        return (struct last_sync_set){c->settings->self, d->version, voters_all(c), a->sync_set};
+}
+
+/* Restores a cleared set from the newest record, once all former voters have reported theirs (rule K15). */
+static void restore_sync_set(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        struct last_sync_set newest = {0};
+        uint64_t reported = 0, voters = 0;
+
+        for (uint8_t i = 0; i < c->settings->node_count; i++) {
+                struct last_sync_set last = replication_node_report(c, i, g).last_known;
+                if (!last.set || last.node != i ||
+                    (!is_self(c, i) && !version_equal(c->peer[i].status.newest, c->committed.version)))
+                        continue;
+                reported |= node_bit(i);
+                voters |= last.voters;
+                if (version_compare(last.version, newest.version) > 0)
+                        newest = last;
+        }
+        if (!newest.set || voters & ~reported)
+                return;
+        change_sync_set(c, g, newest.set, a->serial + 1);
+        edit_assignment(c, g)->initial_data = INITIAL_DATA_MARKED;
+}
+
 /* Clears the synchronous sets, because this new leader's replicated state may be outdated (replication rule
  * K3). The leader was elected with an arbiter that stores no state, so other nodes may have accepted writes
- * without it. An operator must then choose the data. Groups that this node has been running all along are
+ * without it. Call this before changing the version or the voters. Groups that this node has been running all along are
  * exempt, because no other node can have taken them over. */
 void replication_clear_sync_sets(struct cluster *c)
 {
@@ -205,6 +242,8 @@ void replication_clear_sync_sets(struct cluster *c)
                 if (!is_replicated(c, g) || !a || a->sync_set == 0 || hold == OWNERSHIP_STARTING ||
                     hold == OWNERSHIP_STARTED)
                         continue;
+                a->last_known = (struct last_sync_set){c->settings->self, c->state.document.version,
+                                                       voters_all(c), a->sync_set};
                 a->sync_set = 0;
                 a->serial++; /* Invalidate all earlier requests to change the synchronous set. */
                 cluster_log(
@@ -233,6 +272,8 @@ void replication_update_as_leader(struct cluster *c)
                         continue;
                 if (a->sync_set == 0 && a->serial == 0 && !maintenance_is_suspended(c, g))
                         choose_initial_data(c, g, a);
+                else if (a->sync_set == 0)
+                        restore_sync_set(c, g, a);
                 if (a->owner != NODE_NONE && peer_is_online(c, a->owner))
                         apply_sync_set_request(c, g, a);
                 uint64_t completed = replication_complete_sync_set(c, g, a);

@@ -307,9 +307,13 @@ static bool explain_not_ready(const struct cluster *c, uint8_t g, struct state_r
                                  cluster_node_name(c, (uint8_t)__builtin_ctzll(left)));
                 before = ", ";
         }
+        size_t n = strlen(r->text);
         if (unable & 1ULL << c->settings->self && c->ownership[g].degraded_reason[0])
                 append_formatted(r->text, sizeof(r->text), "; on this node: %s",
                                  c->ownership[g].degraded_reason);
+        if (strlen(r->text) == sizeof(r->text) - 1) /* A command in the reason might be cut off. */
+                text_format(r->text + n, sizeof(r->text) - n, "; 'haven explain %s' shows the remedy",
+                            group->name);
         return true;
 }
 
@@ -603,6 +607,26 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
         return GROUP_STARTING;
 }
 
+static enum group_state explain_repair(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                       struct state_reason *r)
+{
+        const char *node = cluster_node_name(c, a->repair_node), *group = c->settings->group[g].name;
+
+        if (ownership_build_report(c, g).repair)
+                state_reason_set(r, CODE_REPAIR_REQUIRED, "%s", c->ownership[g].failure);
+        else if (failure_policy_blocks_group(c, g, a))
+                state_reason_set(
+                        r, CODE_REPAIR_REQUIRED,
+                        "a file system needs a manual repair; run 'haven status' on %s for the commands",
+                        node);
+        else
+                state_reason_set(
+                        r, CODE_REPAIR_REQUIRED,
+                        "waiting for %s, where a file system needs a manual repair; if no repair is running there, 'haven clear %s' lets any node check it again",
+                        node, group);
+        return GROUP_BLOCKED;
+}
+
 static enum group_state compute_group_state(const struct cluster *c, uint8_t group, instant now,
                                             struct state_reason *r)
 {
@@ -618,6 +642,8 @@ static enum group_state compute_group_state(const struct cluster *c, uint8_t gro
         }
         if (c->settings->group[group].everywhere)
                 return everywhere_group_state(c, group, a, now, r);
+        if (a->repair && a->admin == GROUP_ENABLED)
+                return explain_repair(c, group, a, r);
         return a->owner == NODE_NONE ? unowned_group_state(c, group, a, r)
                                      : owned_group_state(c, group, a, now, r);
 }

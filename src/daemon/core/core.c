@@ -258,6 +258,16 @@ static bool are_files_in_doubt(void *user, const char *group)
         return a && a->files_in_doubt;
 }
 
+static bool awaits_repair(void *user, const char *group, const char *resource)
+{
+        const struct core *core = user;
+        const struct assignment *a =
+                core->cluster ? document_find_group_const(cluster_document(core->cluster), text_hash(group))
+                              : NULL;
+
+        return a && a->repair == text_hash(resource);
+}
+
 static bool is_node_offline(void *user, int node)
 {
         return core_is_offline(user, node, instant_now());
@@ -367,6 +377,7 @@ static int open_modules(struct core *core)
                 .is_offline = is_node_offline,
                 .is_cut_off = is_cut_off,
                 .are_files_in_doubt = are_files_in_doubt,
+                .awaits_repair = awaits_repair,
                 .is_heartbeat_overdue = is_heartbeat_overdue,
                 .last_heard = last_heard,
                 .answers_on_link = answers_on_link,

@@ -210,30 +210,33 @@ static void packet_decode_partial_groups(struct reader *r, struct message *m, bo
         }
 }
 
-static void packet_encode_kept_connections(struct writer *w, const struct message *m)
+/* Encodes SECTION_KEPT or SECTION_REPAIRS. */
+static void encode_group_numbers(struct writer *w, const struct message *m, uint8_t tag)
 {
         uint8_t *content = NULL;
 
         for (const struct group_report *h = m->group; h < m->group + m->group_count; h++) {
-                if (h->kept == 0)
+                uint32_t number = tag == SECTION_KEPT ? h->kept : h->repair;
+                if (number == 0)
                         continue;
                 if (content == NULL)
-                        content = writer_begin_field(w, SECTION_KEPT);
+                        content = writer_begin_field(w, tag);
                 writer_put_u32(w, h->group);
-                writer_put_u32(w, h->kept);
+                writer_put_u32(w, number);
         }
         if (content != NULL)
                 writer_end_part(w, content);
 }
 
-static void packet_decode_kept_connections(struct reader *r, struct message *m, bool *good)
+static void decode_group_numbers(struct reader *r, struct message *m, uint8_t tag, bool *good)
 {
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 struct group_report *h = find_group_report(m, reader_get_u32(r));
-                uint32_t kept = reader_get_u32(r);
-                *good = h && !h->kept && kept != 0;
+                uint32_t number = reader_get_u32(r);
+                uint32_t *field = !h ? NULL : tag == SECTION_KEPT ? &h->kept : &h->repair;
+                *good = field && *field == 0 && number != 0;
                 if (*good)
-                        h->kept = kept;
+                        *field = number;
         }
 }
 
@@ -458,17 +461,22 @@ static void encode_replica_reports(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-static void encode_sync_candidates(struct writer *w, const struct message *m)
+/* Encodes SECTION_SYNC_CANDIDATES or SECTION_LAST_SYNC_SETS. */
+static void encode_replica_details(struct writer *w, const struct message *m, uint8_t tag)
 {
         uint8_t *content = NULL;
 
         for (size_t i = 0; i < m->replica_count; i++) {
-                if (m->replica[i].candidates == 0)
+                if ((tag == SECTION_SYNC_CANDIDATES ? m->replica[i].candidates
+                                                    : m->replica[i].last_known.set) == 0)
                         continue;
                 if (content == NULL)
-                        content = writer_begin_field(w, SECTION_SYNC_CANDIDATES);
+                        content = writer_begin_field(w, tag);
                 writer_put_u32(w, m->replica[i].group);
-                writer_put_u64(w, m->replica[i].candidates);
+                if (tag == SECTION_SYNC_CANDIDATES)
+                        writer_put_u64(w, m->replica[i].candidates);
+                else
+                        last_sync_set_put(w, &m->replica[i].last_known);
         }
         if (content != NULL)
                 writer_end_part(w, content);
@@ -550,10 +558,12 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         packet_encode_migrations(&w, m);
         packet_encode_frozen_groups(&w, m);
         encode_restart_report(&w, &m->restart);
-        encode_sync_candidates(&w, m);
+        encode_replica_details(&w, m, SECTION_SYNC_CANDIDATES);
         packet_encode_partial_groups(&w, m);
         packet_encode_planned(&w, m);
-        packet_encode_kept_connections(&w, m);
+        encode_group_numbers(&w, m, SECTION_KEPT);
+        encode_group_numbers(&w, m, SECTION_REPAIRS);
+        encode_replica_details(&w, m, SECTION_LAST_SYNC_SETS);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -699,18 +709,19 @@ static void decode_replica_reports(struct reader *r, struct message *m, bool *go
         }
 }
 
-static void decode_sync_candidates(struct reader *r, struct message *m, bool *good)
+static void decode_replica_details(struct reader *r, struct message *m, uint8_t tag, bool *good)
 {
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 uint32_t group = reader_get_u32(r);
-                uint64_t candidates = reader_get_u64(r);
                 size_t i = 0;
 
                 while (i < m->replica_count && m->replica[i].group != group)
                         i++;
                 *good = i < m->replica_count;
-                if (*good)
-                        m->replica[i].candidates = candidates;
+                if (*good && tag == SECTION_SYNC_CANDIDATES)
+                        m->replica[i].candidates = reader_get_u64(r);
+                else if (*good)
+                        *good = last_sync_set_get(r, &m->replica[i].last_known);
         }
 }
 
@@ -773,14 +784,16 @@ static enum packet_result decode_section(uint8_t tag, struct reader *r, struct m
                 m->not_ready = reader_get_u64(r);
                 break;
         case SECTION_REPLICA_REPORTS: decode_replica_reports(r, m, &good); break;
-        case SECTION_SYNC_CANDIDATES: decode_sync_candidates(r, m, &good); break;
+        case SECTION_SYNC_CANDIDATES:
+        case SECTION_LAST_SYNC_SETS: decode_replica_details(r, m, tag, &good); break;
         case SECTION_PENALTY: m->penalty = reader_get_u16(r); break;
         case SECTION_DELAY_REPORT: decode_delay_report(r, &m->delays, &good); break;
         case SECTION_RESTART_REPORT: decode_restart_report(r, &m->restart); break;
         case SECTION_LOCK: decode_lock_request(r, m, &good); break;
         case SECTION_MIGRATIONS: packet_decode_migrations(r, m, &good); break;
         case SECTION_FROZEN: packet_decode_frozen_groups(r, m, &good); break;
-        case SECTION_KEPT: packet_decode_kept_connections(r, m, &good); break;
+        case SECTION_KEPT:
+        case SECTION_REPAIRS: decode_group_numbers(r, m, tag, &good); break;
         case SECTION_PARTIAL: packet_decode_partial_groups(r, m, &good); break;
         case SECTION_PLANNED: packet_decode_planned(r, m); break;
         case SECTION_PIGGYBACK:

@@ -71,6 +71,11 @@ enum packet_section_tag {
         SECTION_PLANNED,
         /* For each group with group_report.kept: group u32, connections u32. Must come after SECTION_GROUP_REPORTS. */
         SECTION_KEPT,
+        /* As SECTION_KEPT, for group_report.repair. */
+        SECTION_REPAIRS,
+        /* For each group with replica_report.last_known: group u32, node u8, version, voters u64, set u64. Must
+         * come after SECTION_REPLICA_REPORTS. */
+        SECTION_LAST_SYNC_SETS,
         SECTION_TAG_COUNT,
 };
 

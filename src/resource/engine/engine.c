@@ -55,6 +55,7 @@ static void on_group_report(void *user, struct resource_group *g, enum engine_re
                                        .group = find_group_index(e, g),
                                        .epoch = g->epoch,
                                        .resource = resource,
+                                       .repair = g->repair,
                                        .text = text};
 
         if (!e->creating_groups)

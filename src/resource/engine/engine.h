@@ -82,6 +82,7 @@ struct engine_report {
         struct engine_epoch epoch;
         /* The type of the resource for ENGINE_INFO and ENGINE_INDEPENDENT_FAILED, otherwise RESOURCE_NONE. */
         enum resource_type_id resource;
+        uint32_t repair;  /* ENGINE_FAILED: text_hash() of the resource that needs a manual repair, or 0. */
         const char *text; /* The reason, for operators; valid only during the callback. */
 };
 
@@ -135,6 +136,8 @@ struct engine_setup {
         bool (*is_cut_off)(void *user, const char *group, int node);
         /* Returns true if nodes that were declared off might have newer files of the group. May be NULL. */
         bool (*are_files_in_doubt)(void *user, const char *group);
+        /* Returns true if an operator has been asked to repair the resource (rule 51). May be NULL. */
+        bool (*awaits_repair)(void *user, const char *group, const char *resource);
         /* Returns true if the node has missed more than one heartbeat, and might soon be offline. NULL if
          * this information is unavailable. */
         bool (*is_heartbeat_overdue)(void *user, int node);

@@ -265,6 +265,7 @@ void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)
 {
         r->epoch = epoch;
         r->probe = probe;
+        r->needs_repair = false;
         enter_state(r, RESOURCE_STARTING, r->config.start_timeout);
         r->ops->start(r);
 }

@@ -206,7 +206,8 @@ struct resource {
         bool stray; /* The resource is running here but was started outside haven (RESOURCE_EV_STRAY). */
         /* The instance that was started outside haven cannot damage data, because it is a read-only mount. */
         bool stray_is_harmless;
-        bool on_standby; /* The current probe is on a node that does not run the group. */
+        bool needs_repair; /* The last start was refused, and its reason asks an operator for a repair. */
+        bool on_standby;   /* The current probe is on a node that does not run the group. */
         /* True during a stop if the resource in which this one runs (setting `runs-in`) is confirmed
          * stopped. */
         bool host_is_stopped;

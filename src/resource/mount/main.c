@@ -349,6 +349,7 @@ int main(int argc, char **argv)
                                       .other_group_mounts = agent_get_parameter("OCF_RESKEY_managed"),
                                       .key = agent_get_parameter("OCF_RESKEY_key"),
                                       .key_command = agent_get_parameter("OCF_RESKEY_keycommand"),
+                                      .awaits_repair = agent_get_parameter("OCF_RESKEY_repair")[0],
                                       .claim = claim_parse_key(agent_get_parameter("OCF_RESKEY_claim"))};
         const char *action = argc == 2 ? argv[1] : "";
 

@@ -34,6 +34,7 @@ struct mount_params {
         /* A command that prints the LUKS key, given as one argument per line, or empty. */
         const char *key_command;
         const char *other_group_mounts; /* The mount points of other groups, one per line. */
+        bool awaits_repair;             /* An operator may be repairing the file system (rule 51). */
         /* Device number of `source`, or 0 if unknown. While the LUKS mapping or logical volume is closed and
          * so has no number, this is the number of the underlying device. */
         dev_t device_number;
@@ -54,6 +55,8 @@ void mount_action_stop(struct mount_params *params);
 /* Returns true if nothing on this machine uses the disk, including hidden users such as containers, volumes
  * and swap. A disk that has disappeared counts as free, because it cannot be written. */
 bool mount_is_disk_unused(const struct mount_params *params);
+/* Returns true if the file system awaits a repair, and its device is in use without being mounted. */
+bool mount_is_repair_running(const struct mount_params *params);
 
 /* Checks without side effects whether a start would work, and exits with a failure if not.
  * `device_comes_later` and `mount_point_comes_later` mean that an earlier resource of the group provides the

@@ -157,8 +157,18 @@ static int copy_fsck_progress(const void *user)
         return 0;
 }
 
+/* Ends the start, but leaves the disk reserved and its layers open for the operator (rule 51). */
+static void __attribute__((noreturn)) request_repair(const struct mount_params *params)
+{
+        if (params->claim)
+                claim_renewer_start(params);
+        printf("haven-repair:e2fsck %s\n", params->source);
+        agent_fail(AGENT_INVALID_ARGUMENTS, "%s has errors that cannot be repaired automatically",
+                   params->device);
+}
+
 /* Runs e2fsck, and fails unless the file system is clean afterwards. Exit statuses 1 to 3 mean that e2fsck
- * has repaired all errors. A higher status means that an operator must repair the file system. */
+ * has repaired all errors. With 4 to 7 and 12, errors are left. Otherwise the check itself has failed. */
 static void run_fsck(const struct mount_params *params)
 {
         char message[MOUNT_PROGRAM_OUTPUT_SIZE], to[16];
@@ -177,12 +187,12 @@ static void run_fsck(const struct mount_params *params)
         close(progress[1]);
         (void)child_wait(reader);
         mount_state_set_mounted(params);
-        if (status > 3)
-                agent_fail(
-                        AGENT_INVALID_ARGUMENTS,
-                        "%s has errors that cannot be repaired automatically; run 'e2fsck %s' (the automatic check reported: %s)",
-                        params->device, params->device, message);
+        if (status > 7 && status != 12)
+                agent_fail(AGENT_INVALID_ARGUMENTS, "cannot check the file system on %s: %s", params->device,
+                           message);
         agent_log_event("file system check finished: %s", message);
+        if (status > 3)
+                request_repair(params);
 }
 
 /* Fails with a specific message if the cause of a failed mount can be identified, because the message of
@@ -284,6 +294,10 @@ void mount_action_start(struct mount_params *params)
                 adopt_existing_mount(params);
                 return;
         }
+        if (mount_is_repair_running(params)) {
+                params->claim = 0; /* A new reservation could abort the repair's requests. */
+                request_repair(params);
+        }
         if (luks_is_configured(params))
                 layers_close_crypttab_mapping(params);
         int fd = prepare_disk(params, &volume);
@@ -305,6 +319,10 @@ void mount_action_start(struct mount_params *params)
         }
         /* Drop cached blocks, which may be older than what another node has written since. */
         (void)ioctl(fd, BLKFLSBUF, 0);
+        if (params->awaits_repair) {
+                close(fd);
+                request_repair(params);
+        }
         mount_check_not_mounted_elsewhere(params, fd, guard);
         bool asks = extfs_read_state(fd, &e) && e.needs_fsck;
         close(fd);

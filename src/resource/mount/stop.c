@@ -467,6 +467,18 @@ static void force_unmount(const struct mount_params *params, int depth)
         ensure_disk_unused(params);
 }
 
+bool mount_is_repair_running(const struct mount_params *params)
+{
+        struct mount_table t;
+
+        if (!params->awaits_repair || !params->device_number ||
+            mount_table_read("/proc/self/mountinfo", &t) != 0)
+                return false;
+        bool mounted = mount_find_by_device(&t, params->device_number);
+        mount_table_free(&t);
+        return !mounted && !mount_is_disk_unused(params);
+}
+
 void mount_action_stop(struct mount_params *params)
 {
         char point[PATH_MAX];
@@ -482,8 +494,8 @@ void mount_action_stop(struct mount_params *params)
                 layers_resolve_mount_source(params);
         }
         /* Without a device number, the device has never existed on this node, and there is nothing to
-         * unmount. */
-        if (params->device_number) {
+         * unmount. A repair may continue, because no other node gets the group meanwhile (rule 51). */
+        if (params->device_number && !mount_is_repair_running(params)) {
                 if (luks_is_configured(params))
                         layers_close_crypttab_mapping(params);
                 force_unmount(params, 0);

@@ -200,6 +200,19 @@ def test_a_failback_resumes_the_frozen_group(lab, request, unit):
     s.connect().expect_resumed()
 
 
+@pytest.mark.parametrize("successor", ["running", "off"])
+def test_a_process_is_restarted_if_the_gateway_answers_before_its_successor(lab, cluster, successor):
+    s = Site(lab, cluster, startup=1).start()
+    lab.silence(s.machine)
+    s.wait_frozen()
+    s.c.wait_group("web", "beta", names=["beta"])
+    if successor == "off":
+        s.c.power_cut("beta")
+    lab.heal()
+    s.c.wait_group("web", "alpha")
+    assert s.pid not in server_pids(s.machine) and "group-resumed" not in codes(s.alpha)
+
+
 def test_a_failback_restarts_a_process_that_has_a_fencing_token(lab, cluster):
     s = Site(lab, cluster, startup=0, settings="freeze-timeout = 1h").start()
     before = environment(s.pid)

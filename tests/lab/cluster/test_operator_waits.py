@@ -18,6 +18,7 @@ ZERO = 'group zero {\n    nodes = {alpha, beta}\n    process app { command = "%s
 ELSEWHERE = {
     "waiting-for-latest-data": "resource/database/test_copies.py::test_without_a_current_copy_a_person_accepts_the_loss",
     "data-in-doubt": "quorum/test_lost_majority.py::test_outdated_primary_needs_accept_loss",
+    "repair-required": "resource/test_disk_repair.py::test_repair_is_undisturbed_by_restarts_of_havend",
     "waiting-for-files": "resource/mirror/test_mirror.py::test_a_person_says_that_old_files_will_do",
     "mirror-diverged": "resource/mirror/test_mirror_placement.py::test_diverged_files_stay_until_an_operator_decides",
 }
@@ -213,7 +214,8 @@ def test_first_start_of_a_database(lab, third):
         # A server that is just starting has not reported its data either, but only for a moment.
         c.wait_status(lambda s: "waiting for gamma to" in s["groups"][0]["text"], "only gamma is awaited", timeout=PATIENCE)
         commands = printed(c, "alpha", "waiting-for-data-report", "--accept-loss")
-    run_on(c, "alpha", *commands)
+    assert commands == ["haven move %s NODE --accept-loss" % databases_haven.GROUP]
+    run_on(c, "alpha", commands[0].replace("NODE", "alpha"))
     c.wait_group(databases_haven.GROUP, "alpha", timeout=PATIENCE)
     c.machine("beta").run("psql", "-h", c.address, "-U", "postgres", "-c", "insert into customers values ('first')")
     c.check_end()

@@ -150,7 +150,9 @@ def test_lost_nodes_can_be_removed_afterwards(cluster):
     c.wait_group("web", "beta")
 
 
-def test_outdated_primary_needs_accept_loss(lab):
+@pytest.mark.parametrize("accepted", [True, False])
+def test_outdated_primary_needs_accept_loss(lab, accepted):
+    """Unless the loss is accepted, the group starts on the newest data when the other nodes are back."""
     if databases_haven.missing("postgresql"):
         pytest.skip(databases_haven.missing("postgresql"))
     c = databases_haven.make_cluster(lab, "postgresql", nodes=3, timing={"dead": "3s"})
@@ -172,15 +174,17 @@ def test_outdated_primary_needs_accept_loss(lab):
     c.power_cut_all()
     c.power_on("alpha")
     follow(c, "alpha", "no-quorum", "confirm-off")
-    assert follow(c, "alpha", "data-in-doubt", "--accept-loss") == ["haven move %s alpha --accept-loss" % group]
-    c.wait_group(group, "alpha", timeout=PATIENCE)
-    sql("alpha", "insert into customers values ('after')")
+    assert printed(c, "alpha", "data-in-doubt", "alpha --accept-loss") == ["haven move %s alpha --accept-loss" % group]
+    if accepted:
+        follow(c, "alpha", "data-in-doubt", "alpha --accept-loss")
+        c.wait_group(group, "alpha", timeout=PATIENCE)
+        sql("alpha", "insert into customers values ('after')")
     for name in ("beta", "gamma"):
         c.power_on(name)
     wait_synchronous(3)
     c.move_when_fit(group, "beta")
     c.wait_group(group, "beta", timeout=PATIENCE)
-    assert sql("beta", "select name from customers order by name") == ["after", "before"]
+    assert sql("beta", "select name from customers order by name") == (["after", "before"] if accepted else ["before", "missed"])
     c.check_end()
 
 
@@ -204,6 +208,32 @@ def test_outdated_mirror_needs_accept_loss(cluster):
         c.power_on(name)
     assert sorted(s.wait_alike("alpha")) == ["after", "index.html"]
     wait_for(lambda: [path for name in ("beta", "gamma") for path in s.quarantined(name) if "missed" in path], PATIENCE, s.texts)
+
+
+@pytest.mark.parametrize("length", [20, 80])
+def test_waiting_mirror_prints_whole_commands_and_starts_when_all_are_back(cluster, lab, length):
+    names, path = ["alpha", "beta", "gamma"], "/mnt/" + "d" * length
+    c = cluster(nodes=names, arbiter="none", service=None, groups=[group_text("web", names, lab.floating(), first="mirror %s { }" % path)])
+    for machine in c.machines():
+        machine.run("sh", "-ec", "mount -t tmpfs none /mnt; mkdir %s" % path)
+    c.start(timeout=PATIENCE)
+    wait_healthy(c)
+    assert c["alpha"].stop() == 0
+    c.wait_group("web", "beta", names=["beta"], timeout=PATIENCE)
+    c.machine("beta").run("touch", path + "/missed")
+    for name in ("gamma", "beta"):
+        c[name].stop()
+    c["alpha"].start()
+    follow(c, "alpha", "no-quorum", "confirm-off")
+    command = "'haven files --accept-loss %s'" % path
+    wait_for(lambda: command in c["alpha"].haven("explain", "web", check=False).stdout, PATIENCE, c.story)
+    status = c["alpha"].status()
+    assert (command if length == 20 else "'haven explain web'") in status["groups"][0]["text"]
+    assert [p for p in status["problems"] if "'haven files" in p["cause"] and command not in p["cause"]] == []
+    for name in ("beta", "gamma"):
+        c[name].start()
+    c.wait_group("web", "alpha", timeout=PATIENCE)
+    c.machine("alpha").run("test", "-e", path + "/missed")
 
 
 def test_whole_cluster_is_restored_as_documented(servers, lab):

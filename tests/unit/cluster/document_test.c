@@ -274,6 +274,25 @@ static void files_in_doubt_match_their_sample(void **state)
         assert_true(sample_documents_equal(&d, &back));
 }
 
+static void last_sync_set_and_repair_match_their_sample(void **state)
+{
+        static const uint8_t recorded[] = {13, 0, 26, 1, 0, 0, 0, 5, 2, 0, 0,  0, 9, 0, 0,   0,   0,   0,  0,
+                                           0,  7, 0,  0, 0, 0, 0, 0, 0, 6, 14, 0, 5, 1, 0xa, 0xb, 0xc, 0xd};
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX], again[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        d.group[1].last_known =
+                (struct last_sync_set){.node = 1, .version = {5, 2, 9}, .voters = 7, .set = 6};
+        d.group[1].repair = 0x0a0b0c0d;
+        d.group[1].repair_node = 1;
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        assert_non_null(memmem(bytes, n, recorded, sizeof(recorded)));
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_int_equal(document_encode(&back, again, sizeof(again)), n);
+        assert_memory_equal(bytes, again, n);
+}
+
 static void detached_node_matches_its_sample(void **state)
 {
         static struct document d, back;
@@ -419,6 +438,7 @@ int main(void)
                 cmocka_unit_test(migration_matches_its_sample),
                 cmocka_unit_test(data_choice_matches_its_sample),
                 cmocka_unit_test(files_in_doubt_match_their_sample),
+                cmocka_unit_test(last_sync_set_and_repair_match_their_sample),
                 cmocka_unit_test(detached_node_matches_its_sample),
                 cmocka_unit_test(too_many_unknown_fields_are_refused),
                 cmocka_unit_test(flipped_bit_never_decodes_as_equal),

@@ -128,11 +128,13 @@ void sample_largest_document(struct document *ret_document)
                 a->from = a->move_target = 0;
                 a->admin = GROUP_DISABLED;
                 a->maintenance.on = a->files_in_doubt = true;
+                /* A lock has neither of the next two fields, and its name takes fewer bytes. */
+                a->last_known.set = 1;
+                a->repair = 1;
                 a->migration.epoch.n = a->data_choice.n = 1;
                 a->run_mode = GROUP_CHANGING_TO_SINGLE_OWNER;
                 a->failed = a->sync_set = 1;
                 a->unconfirmed_count = UNCONFIRMED_STOPS_MAX;
-                text_copy(a->lock, sizeof(a->lock), "@a-lock.with_the-longest.name-x");
         }
 }
 

@@ -511,6 +511,7 @@ static void post_group_event(struct core *core, const struct engine_report *r, e
                                                           .group = (uint8_t)r->group,
                                                           .epoch = {.term = r->epoch.term, .n = r->epoch.n},
                                                           .yes = yes,
+                                                          .repair = r->repair,
                                                           .text = r->text});
 }
 

@@ -90,6 +90,7 @@ struct resource_group {
         /* True if all resources have been running at some time since the last start command. A failure that
          * cannot be repaired is then reported as ENGINE_FAILED instead of ENGINE_START_FAILED. */
         bool was_fully_started;
+        uint32_t repair;                        /* See struct engine_report. Set only during the report. */
         bool reported_serving;                  /* ENGINE_SERVING was sent during the present start. */
         enum engine_report_type pending_report; /* The report to send once the group is up. */
         bool released;                          /* The current stop has reported ENGINE_RELEASED. */

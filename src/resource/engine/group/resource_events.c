@@ -159,6 +159,15 @@ static void on_primary_lost(struct resource_group *g)
         }
 }
 
+/* Gives up the start without undoing it, because the repair needs the devices below the resource (rule 51). */
+static void on_repair_needed(struct resource_group *g, const struct resource *r, const char *text)
+{
+        group_set_state(g, GROUP_RECOVERY_FAILED);
+        g->repair = text_hash(r->config.name);
+        group_send_report(g, ENGINE_FAILED, text);
+        g->repair = 0;
+}
+
 static void on_stop_failed(struct resource_group *g, const struct resource *r, const char *text)
 {
         char message[sizeof(g->reason) * 2 + 128];
@@ -210,7 +219,10 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
                             g->was_fully_started && g->restart_count > 0 ? "could not be restarted"
                                                                          : "did not start",
                             text);
-                on_resource_failed(g, r, event != RESOURCE_EV_START_FAILED);
+                if (r->needs_repair && g->state == GROUP_STARTING)
+                        on_repair_needed(g, r, text);
+                else
+                        on_resource_failed(g, r, event != RESOURCE_EV_START_FAILED);
                 break;
         case RESOURCE_EV_FAILED:
                 text_copy(g->reason, sizeof(g->reason), message);

@@ -78,7 +78,8 @@ static void add_other_groups_mount_points(struct variable_list *list, const stru
 
 char **filesystem_build_environment(const struct program_resource *p, const struct agent_call *call)
 {
-        const struct config *config = p->r.context->setup.config;
+        const struct engine_setup *setup = &p->r.context->setup;
+        const struct config *config = setup->config;
         const struct config_resource *c = &p->r.config;
         struct variable_list list = {0};
         char record[PATH_MAX];
@@ -98,6 +99,8 @@ char **filesystem_build_environment(const struct program_resource *p, const stru
         variable_list_add(&list, "key=%s", c->filesystem.key);
         variable_list_add_lines(&list, "keycommand", c->filesystem.key_command);
         add_other_groups_mount_points(&list, p);
+        if (setup->awaits_repair && setup->awaits_repair(setup->user, p->r.group, c->name))
+                variable_list_add(&list, "repair=yes");
         return agent_build_helper_environment(call, "haven:filesystem", &list);
 }
 
@@ -157,6 +160,23 @@ static void report_helper_event(struct program_resource *p, const char *text)
 static void set_status_text(struct program_resource *p, const char *text)
 {
         text_copy(p->r.text, sizeof(p->r.text), text);
+}
+
+static void request_repair(struct program_resource *p, const char *command)
+{
+        const struct engine_setup *setup = &p->r.context->setup;
+
+        p->r.needs_repair = true;
+        p->step = PROGRAM_IDLE;
+        resource_report(&p->r, RESOURCE_EV_START_REFUSED,
+                        "%s needs a manual repair; run '%s' on %s, and then 'haven clear %s'",
+                        p->r.config.name, command, setup->config->node[setup->self].name, p->r.group);
+}
+
+bool filesystem_report_needed_repair(struct program_resource *p, const struct action_result *result)
+{
+        for_each_prefixed_line(p, result, "haven-repair:", request_repair);
+        return p->r.needs_repair;
 }
 
 void filesystem_log_helper_events(struct program_resource *p, const struct action_result *result)

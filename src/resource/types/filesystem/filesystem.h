@@ -18,6 +18,8 @@ void filesystem_update_status_text(struct program_resource *p, const struct acti
 /* Returns true if haven-mount is running fsck, and then sets the status text to the progress of fsck. The
  * caller uses this to exempt fsck from the start timeout. */
 bool filesystem_is_fsck_running(struct program_resource *p);
+/* If the start has found that an operator must repair the file system, reports that and returns true. */
+bool filesystem_report_needed_repair(struct program_resource *p, const struct action_result *result);
 /* Returns true if the file system's disk has been written to since the last call. `written` holds the disk's
  * count of written sectors between calls. The caller uses this to extend the stop timeout for as long as an
  * unmount is still flushing cached data. */

@@ -299,6 +299,8 @@ static void on_start_done(struct ocf_resource *o, const struct action_result *re
         if (!agent_exit_is_permanent_error(result->status))
                 resource_set_seen_running(&o->p.r, true);
         o->found_failed = false;
+        if (is_filesystem(&o->p) && filesystem_report_needed_repair(&o->p, result))
+                return;
         program_report_start_result(&o->p, result);
         if (is_filesystem(&o->p))
                 filesystem_update_status_text(&o->p, result);

@@ -242,7 +242,7 @@ def test_data_that_was_converted_for_a_new_release(copies):
     d.c.reconfigure(d.c.text.replace("data = " + DATA, "data = " + new))
     for name in d.names:
         d.c[name].start()
-    wait_for(lambda: "haven move db alpha --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
+    wait_for(lambda: "haven move db NODE --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
     d.c.haven("move", "db", "alpha", "--accept-loss")
     d.wait_current()
     d.wait_sql("beta", "select name from before", "alpha")
@@ -385,7 +385,7 @@ def test_nodes_that_begin_anew_ask_whose_data_is_kept(copies):
     for name in d.names:
         run(haven_program(), "init", "--force", "-n", name, "--state-dir", d.c[name].state_dir)
         d.c[name].start()
-    d.c.wait_status(lambda s: "haven move db alpha --accept-loss" in s["groups"][0]["text"], "a person is asked")
+    d.c.wait_status(lambda s: "haven move db NODE --accept-loss" in s["groups"][0]["text"], "a person is asked")
     wait_for(lambda: d.c.haven("move", "db", "alpha", "--accept-loss", check=False).returncode == 0, 30, "alpha has looked at its data")
     d.c.wait_group("db", "alpha")
     assert d.sql("alpha", "select name from before") == "alpha"

@@ -228,6 +228,23 @@ static void verifications_are_sent_as_recorded(void **state)
         assert_int_equal(back.group[1].verification, VERIFICATION_FAILED);
 }
 
+static void repairs_and_last_sync_sets_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-repair.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.group[0].repair = 0x0a0b0c0d;
+        message.replica_count = 1;
+        message.replica[0] = (struct replica_report){
+                .group = message.group[1].group, .last_known = {.version = {2, 1, 9}, .voters = 7, .set = 6}};
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_int_equal(packet_encode(&back, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+}
+
 static void maintenance_commands_are_sent_as_recorded(void **state)
 {
         static const enum cluster_command_type kinds[] = {
@@ -653,6 +670,7 @@ int main(void)
                 cmocka_unit_test(groups_out_of_service_are_sent_as_recorded),
                 cmocka_unit_test(kept_connections_are_sent_as_recorded),
                 cmocka_unit_test(verifications_are_sent_as_recorded),
+                cmocka_unit_test(repairs_and_last_sync_sets_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
