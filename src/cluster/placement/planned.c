@@ -71,11 +71,27 @@ static void predict_switchover(const struct cluster *c, uint8_t g, uint8_t targe
                 add_obstacle(o, g, group_assignment(c, g)->owner, true);
 }
 
-/* Returns whether the group's owner serves it, or is about to. */
+/* Returns whether the node serves the group, or is about to with no failure on record. A group that keeps
+ * crashing counts as started between its restarts. A degraded one is kept despite its checks (rule V2). */
+static bool serves_group(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
+{
+        struct group_report h = cluster_group_report(c, node, g);
+
+        return !a || !a->failed ||
+               (h.state == OWNERSHIP_STARTED && !retry_has_not_recovered(c, g, node) &&
+                (h.verification != VERIFICATION_FAILED || h.degraded));
+}
+
+/* Returns whether the node has only just started a group that has failed before. */
+static bool is_unproven(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
+{
+        return a && a->failed && cluster_group_report(c, node, g).verification == VERIFICATION_PENDING;
+}
+
 static bool is_served(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return a && a->owner != NODE_NONE && a->admin == GROUP_ENABLED && peer_is_online(c, a->owner) &&
-               !retry_has_not_recovered(c, g, a->owner);
+               !a->repair && serves_group(c, g, a, a->owner);
 }
 
 static void predict_single_owner(const struct cluster *c, uint8_t g, const struct placement *p,
@@ -86,7 +102,8 @@ static void predict_single_owner(const struct cluster *c, uint8_t g, const struc
         if (!is_served(c, g, a) || p->to == a->owner || p->reason == PLACEMENT_DEPENDENCY_STOPPED)
                 return;
         if (p->to == NODE_NONE || p->reason == PLACEMENT_RETRY)
-                add_obstacle(o, g, NODE_NONE, p->reason == PLACEMENT_NO_NODE_READY);
+                add_obstacle(o, g, NODE_NONE,
+                             p->reason == PLACEMENT_NO_NODE_READY || is_unproven(c, g, a, a->owner));
         else if (p->reason == PLACEMENT_PARTIAL && eligibility_of_node(c, g, a->owner) != ELIGIBILITY_PARTIAL)
                 add_obstacle(o, g, NODE_NONE, true);
         else
@@ -96,9 +113,10 @@ static void predict_single_owner(const struct cluster *c, uint8_t g, const struc
 /* An `everywhere` group needs one other node that runs it, or that would start a missing instance. */
 static void predict_everywhere(const struct cluster *c, uint8_t g, uint8_t node, struct planned_obstacle *o)
 {
-        bool is_coming = false;
+        const struct assignment *a = group_assignment(c, g);
+        bool temporary = is_unproven(c, g, a, node);
 
-        if (!runs_on(c, g, node) || retry_has_not_recovered(c, g, node))
+        if (!runs_on(c, g, node) || !serves_group(c, g, a, node))
                 return;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = eligibility_of_node(c, g, i);
@@ -108,9 +126,9 @@ static void predict_everywhere(const struct cluster *c, uint8_t g, uint8_t node,
                 if (h.verification == VERIFICATION_PASSED &&
                     (h.state == OWNERSHIP_STARTED || cluster_is_spare_node_for_group(c, g, i)))
                         return;
-                is_coming |= h.verification != VERIFICATION_FAILED;
+                temporary |= h.verification != VERIFICATION_FAILED;
         }
-        add_obstacle(o, g, NODE_NONE, is_coming);
+        add_obstacle(o, g, NODE_NONE, temporary);
 }
 
 struct planned_obstacle planned_predict_standby(const struct cluster *c, uint8_t node, uint64_t groups)
