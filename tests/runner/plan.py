@@ -140,16 +140,19 @@ class Plan:
                           weight=next((weight for start, weight in WEIGHTS.items() if matches(path, [start])), 1))
                 self.jobs.append(job)
                 if self.is_full:
-                    self.add_releases(job, "tests/" + path)
+                    self.add_needs(job, "tests/" + path)
 
     def key(self, case, env):
         if case.startswith("fresh/"):  # these tests clone the last commit
             return digest(self.keys.of_tree(), subprocess.getoutput("git rev-parse HEAD^{tree}"))
         return digest(self.keys.of_lab_case("tests/" + case), sorted(env))
 
-    def add_releases(self, job, path):
-        """Tests skip themselves without the variable of a release, so only the files that name one wait for its build."""
+    def add_needs(self, job, path):
+        """Only the files that name a unit test or the variable of a release wait for its build."""
         texts = [self.keys.texts[file] for file in self.keys.imports(path) if file == path or "/test_" not in file]
+        if any("tests/unit/" in text for text in texts):
+            job.needs += ("build-unit",)
+            job.keys = {name: digest(key, self.keys.of_unit_tests()) for name, key in job.keys.items()}
         for variable in builds.RELEASES:
             if variable not in os.environ and any(variable in text for text in texts):
                 build, job.env[variable] = builds.release(variable)

@@ -328,9 +328,17 @@ static void lease_expiry_releases_the_groups_of_a_hung_core(void **state)
         assert_int_equal(ended(havend), 0);
 }
 
+/* The supervisor recognizes an unfinished release by the processes in its cgroup. */
+static void require_cgroups(void)
+{
+        if (geteuid() != 0)
+                skip();
+}
+
 /* It began to let go in time, and then stood still: nobody else would go on with it. */
 static void supervisor_completes_the_release_of_a_hung_core(void **state)
 {
+        require_cgroups();
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 release web\n1 lease 200\n1 ready\n1 turn\n1 freeze\n2 serve\n");
         havend = start(true, "log");
         pid_t core = atoi(expect("core 1 pid "));
@@ -348,6 +356,7 @@ static void supervisor_completes_the_release_of_a_hung_core(void **state)
 
 static void slow_release_is_not_interrupted(void **state)
 {
+        require_cgroups();
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 release web\n1 lease 200\n1 serve\n");
         havend = start(true, "log");
         pid_t core = atoi(expect("core 1 pid "));
@@ -366,6 +375,7 @@ static void slow_release_is_not_interrupted(void **state)
 
 static void release_of_a_dead_core_continues_before_lease_expiry(void **state)
 {
+        require_cgroups();
         script("1 lease 60000\n1 group web 1\n1 daemon\n1 release web\n1 dies\n1 serve\n2 serve\n");
         havend = start(true, "log");
         expect("core 1 pid ");

@@ -15,7 +15,8 @@ static const struct engine_epoch epoch = {3, 7};
 /* exit-ACTION holds what the action ends with, say-ACTION what it says; else it keeps a file. */
 static const char agent[] =
         "#!/bin/sh\n"
-        "cd $(dirname $0)/../..; echo \"$OCF_RESOURCE_INSTANCE $1\" >>log; env >env-$1\n"
+        "cd $(dirname $0)/../..\n"
+        "[ $1 = meta-data ] || echo \"$OCF_RESOURCE_INSTANCE $1\" >>log; env >env-$1\n"
         "[ -e say-$1 ] && cat say-$1 >&2\n"
         "[ -e exit-$1 ] && exit $(cat exit-$1)\n"
         "case $1 in\n"
