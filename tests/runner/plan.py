@@ -19,10 +19,15 @@ NEWER = [DATABASE + "test_data_postgresql.py", DATABASE + "test_copies.py::test_
          DATABASE + "test_postgresql_slots.py",
          DATABASE + "test_database_roles.py::test_an_error_that_follows_the_primary_does_not_move_it_back_and_forth",
          "lab/monitor/test_kinds.py::test_a_real_server[postgresql]", "lab/monitor/test_kinds.py::test_a_real_server[redis]"]
-# The first two test the lab itself. The others link libhaven into programs that have no sanitizer runtime.
-NOT_SANITIZED = ["lab/test_lab_itself.py", "lab/explore/test_explore.py::test_a_broken_setup_is_reported",
-                 "lab/tools/test_applications.py::test_programs_built_outside_of_the_tree_follow_their_group",
-                 "lab/tools/test_applications.py::test_the_library_keeps_what_programs_were_linked_with"]
+NOT_SANITIZED = [
+    # These test the lab itself.
+    "lab/test_lab_itself.py", "lab/explore/test_explore.py::test_a_broken_setup_is_reported",
+    # These link libhaven into programs that have no sanitizer runtime.
+    "lab/tools/test_applications.py::test_programs_built_outside_of_the_tree_follow_their_group",
+    "lab/tools/test_applications.py::test_the_library_keeps_what_programs_were_linked_with",
+    "lab/cluster/test_locks.py::test_a_store_that_checks_tokens_never_has_two_holders",
+    # ASan replaces mlockall() with a function that does nothing.
+    "lab/cluster/test_containers.py::test_cap_ipc_lock_lifts_a_finite_limit"]
 INSTALLATION = ["fresh/test_install.py", "fresh/test_package.py", "fresh/test_frozen_unit.py"]
 WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
 PLUGIN = ["-p", "runner.plugin"]

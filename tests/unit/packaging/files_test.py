@@ -103,4 +103,5 @@ def test_every_document_that_a_manual_page_or_message_names_is_installed_and_uni
 def test_make_help_lists_every_target_that_is_not_internal():
     listed = subprocess.run(["make", "-s", "-C", ROOT, "help"], capture_output=True, text=True, check=True).stdout
     targets = set(re.findall(r"(?m)^([a-z][a-z-]*):", (ROOT / "Makefile").read_text(encoding="utf-8")))
-    assert targets - set(re.findall(r"(?m)^  (\S+)", listed)) == {"with-tests", "clang-options"}
+    assert targets - set(re.findall(r"(?m)^  (\S+)", listed)) == {
+        "with-tests", "configure-clang", "configure-release", "configure-tests", "deps-lint"}
