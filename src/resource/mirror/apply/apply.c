@@ -23,6 +23,8 @@
 #define ROUND_BYTES_MAX (64U << 20)
 #define ROUND_FILES_MAX 1024
 
+#define RESULT_BLOCKED (-EALREADY) /* the result of a change that must wait for other files */
+
 /* How far a replica has got in preparing the new file for one change. */
 enum stage_state {
         STAGE_NONE, /* no new file has been prepared */
@@ -207,12 +209,19 @@ static void record_result(struct applier *c, const struct queued_change *w, int 
                 c->applied_bytes += w->item.size;
                 return;
         }
+        if (error == RESULT_BLOCKED) {
+                change_queue_set_state(c->manifest, w->dir, w->name, CHANGE_BLOCKED);
+                c->unfinished++;
+                c->blocked++;
+                backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_PENDING, "waits for %s",
+                            c->primary_incomplete ? "the primary to scan all files"
+                                                  : "the transfer of a large file");
+                return;
+        }
         postpone_change(c, w);
         if (error == -EINPROGRESS) {
-                c->transfers.unfinished += w->item.type == ITEM_FILE;
-                backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_PENDING, "%s",
-                            w->item.type == ITEM_FILE ? "is being transferred"
-                                                      : "waits for the transfer of a large file");
+                c->transfers.unfinished += !transfer_is_announced(c, w);
+                backlog_set(BACKLOG_APPLY, w->dir, w->name, BACKLOG_PENDING, "is being transferred");
                 return;
         }
         if (error == -EPERM)
@@ -231,6 +240,29 @@ static void record_result(struct applier *c, const struct queued_change *w, int 
         report_failure(c, w,
                        error == -E2BIG ? "its extended attributes are too large for this node's file system"
                                        : strerror(-error));
+}
+
+/* A scan often finds a new file while it is empty, or a large one while it is small. That is no old data. */
+static bool destroys_data(const struct queued_change *w, const struct item *old)
+{
+        bool is_beginning = old->size == 0 || (!w->replaced && old->size < APPLY_LARGE_FILE_BYTES &&
+                                               w->item.size >= 4ULL * APPLY_LARGE_FILE_BYTES);
+
+        return old->type != ITEM_DELETED && !item_same_content(old, &w->item) &&
+               !(old->type == ITEM_FILE && w->item.type == ITEM_FILE && is_beginning);
+}
+
+/* Returns true if the change would destroy data whose successor might not have arrived (mirror rule M15). */
+static bool is_blocked(const struct apply_round *r, const struct queued_change *w)
+{
+        struct applier *c = r->applier;
+        bool unknown = c->primary_incomplete || r->error || apply_is_stop_requested(c);
+        auto_row struct manifest_row old = {0};
+
+        /* The first test, with an entry of unlimited age, saves most lookups. */
+        return (unknown || transfer_blocks_change(c, w, &old)) &&
+               manifest_get(c->manifest, w->dir, w->name, &old) && destroys_data(w, &old.item) &&
+               (unknown || transfer_blocks_change(c, w, &old));
 }
 
 /* Returns true if `dir` is within something local to this node that is not replicated, such as a mount or a
@@ -542,7 +574,12 @@ static void stage_entry(struct apply_round *r, struct round_entry *p)
 {
         struct applier *c = r->applier;
 
-        if (p->change.item.type == ITEM_SYMLINK && symlink_order_must_wait(c, &p->change)) {
+        if ((p->change.item.type == ITEM_SYMLINK && symlink_order_must_wait(c, &p->change)) ||
+            is_blocked(r, &p->change)) {
+                record_result(c, &p->change, RESULT_BLOCKED);
+                return;
+        }
+        if (transfer_is_announced(c, &p->change)) {
                 record_result(c, &p->change, -EINPROGRESS);
                 return;
         }
@@ -656,10 +693,13 @@ static int install_entry(struct apply_round *r, struct round_entry *p, int not_r
 /* Moves all staged files of `r` into the mirrored directory, and only then records them in the manifest. In
  * this order, applications see the new files without waiting for manifest updates. Recording them earlier
  * would gain nothing, because the rows are committed only after all these files have been processed. */
-static void install_staged_files(struct apply_round *r, int not_ready, uint64_t published)
+static void install_staged_files(struct apply_round *r, int round_error, uint64_t published)
 {
         for (size_t i = 0; i < r->count; i++) {
                 struct round_entry *p = &r->entries[i];
+                /* A later entry of this round may have turned out to be incomplete. */
+                int not_ready =
+                        p->state != STAGE_NONE && is_blocked(r, &p->change) ? RESULT_BLOCKED : round_error;
                 if (p->state == STAGE_UPDATE_IN_PLACE)
                         p->error = not_ready ? not_ready
                                              : in_place_apply_update(r->applier, &p->change, p->work_number,
@@ -698,18 +738,34 @@ static int apply_files(struct apply_round *r, uint64_t published)
         return r->error;
 }
 
+/* Retries the blocked changes as soon as a large file is complete, because the next batch may have another one. */
+static int apply_blocked_files(struct apply_round *r, uint64_t published)
+{
+        struct applier *c = r->applier;
+
+        if (c->blocked == 0 || !c->transfers.completed)
+                return 0;
+        change_queue_unblock(c->manifest);
+        c->unfinished -= c->blocked;
+        c->blocked = 0;
+        c->link_waits = false;
+        return apply_files(r, published);
+}
+
 /* --- Deletions --- */
 
 static int apply_deletions(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
+        /* An outdated link or index may still refer to any entry. */
+        bool outdated = c->blocked > 0 || (c->blocked_before > 0 && c->superseded > 0);
 
         while (load_round(r, BATCH_DELETIONS))
                 for (size_t i = 0; i < r->count; i++) {
-                        /* A link that waits may still point to this entry. */
-                        int error = c->link_waits ? -EINPROGRESS
-                                                  : apply_remove_entry(c, &r->entries[i].change, published);
-                        record_result(c, &r->entries[i].change, error == -EBUSY ? 0 : error);
+                        const struct queued_change *w = &r->entries[i].change;
+                        bool waits = c->link_waits || (!c->disk_full && (outdated || is_blocked(r, w)));
+                        int error = waits ? RESULT_BLOCKED : apply_remove_entry(c, w, published);
+                        record_result(c, w, error == -EBUSY ? 0 : error);
                 }
         return r->error;
 }
@@ -760,6 +816,8 @@ static void compute_batch_position(struct applier *c, uint64_t published, uint64
         for (int part = 0; part <= BATCH_FILES; part++)
                 change_queue_for_each(c->manifest, (enum batch_phase)part, CHANGE_ATTEMPTED,
                                       limit_position_by_unapplied_change, &r);
+        change_queue_for_each(c->manifest, BATCH_FILES, CHANGE_BLOCKED, limit_position_by_unapplied_change,
+                              &r);
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, limit_position_by_vanished_file, &r);
         r.position.passed_version = r.position.applied_version;
         if (r.new_files.applied_version < r.position.applied_version)
@@ -785,6 +843,8 @@ int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolve
         int error = r.entries ? 0 : -ENOMEM;
 
         c->applied = c->applied_bytes = c->unfinished = c->superseded = c->unchanged = 0;
+        c->blocked_before = c->blocked;
+        c->blocked = 0;
         c->disk_full = c->obstructed = c->link_waits = false;
         c->cached_dir[0] = '\0';
         c->cached_dir_skipped = false;
@@ -794,6 +854,7 @@ int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolve
         backlog_pass_begin(BACKLOG_APPLY);
         error = error ? error : apply_directories(&r, published);
         error = error ? error : apply_files(&r, published);
+        error = error ? error : apply_blocked_files(&r, published);
         error = error ? error : apply_deletions(&r, published);
         if (!error && !apply_is_stop_requested(c))
                 rename_finish_pending(c, false);

@@ -122,7 +122,10 @@ struct applier {
         uint64_t unchanged;
         uint64_t applied_bytes; /* total size of the files counted in `applied` */
         struct transfers transfers;
-        bool link_waits; /* a symbolic link of this batch waits for a large file (mirror rule M15) */
+        bool link_waits;         /* a symbolic link of this batch waits for a large file (mirror rule M15) */
+        bool primary_incomplete; /* as `incomplete` in struct proto_changes_end */
+        /* how many `unfinished` changes of this batch and of the previous one wait for other files */
+        uint32_t blocked, blocked_before;
 
         /* The following fields belong to sync.c. */
         bool needs_sync; /* the tree has changes that may not be on disk yet */

@@ -134,7 +134,9 @@ void apply_schedule_disk_flush(struct applier *c, const struct batch_position *r
 {
         instant now = instant_now();
 
-        c->unsynced_position = *r;
+        /* A blocked change does not undo the progress of the earlier batches that await the same sync. */
+        if (!c->blocked || c->obstructed || r->passed_version >= c->unsynced_position.passed_version)
+                c->unsynced_position = *r;
         if (c->sync_running && atomic_load(&c->bg_sync_done))
                 finish_background_sync(c);
         if (c->applied > 0 && !c->needs_sync) {

@@ -17,6 +17,8 @@
 #define FAILURES_MAX 2
 /* Each batch examines all files that wait for a slot, so any further files are fetched in one piece. */
 #define WAITING_MAX 256
+/* Each batch also examines all blocked changes, so a slice is 1 ms longer for this many of them. */
+#define BLOCKED_PER_MS 20
 
 /* --- The slots --- */
 
@@ -72,6 +74,8 @@ static struct transfer *claim_slot(struct transfers *all, struct transfer *t, co
                 free_slot(t);
                 t->since_version = all->received_version;
         }
+        if (!is_recent(all, t->announced_batch) && !is_recent(all, t->queued_batch))
+                t->known_version = 0;
         text_copy(t->dir, sizeof(t->dir), dir);
         text_copy(t->name, sizeof(t->name), name);
         t->used_ms = mirror_now_ms();
@@ -112,7 +116,8 @@ static unsigned count_running(const struct transfers *all, const struct transfer
 /* Fetches the next slice of the data from `t->begin` on. If that is 0, `c->hash` then covers all the data. */
 static int fetch_slice(struct applier *c, struct transfer *t, const struct queued_change *w)
 {
-        uint32_t ms = c->transfers.slice_ms / (1 + count_running(&c->transfers, t));
+        uint32_t ms = (c->transfers.slice_ms + c->blocked_before / BLOCKED_PER_MS) /
+                      (1 + count_running(&c->transfers, t));
         uint64_t from = t->end ? t->end : t->begin, end = 0;
         bool continues = t->begin == 0 && t->end > 0 && hash_restore_state(c->hash, t->hash);
 
@@ -168,6 +173,7 @@ int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64
                 return -EINPROGRESS;
         }
         t->queued_batch = all->batch;
+        t->written_ns = w->is_open && is_new(c, w) ? w->sort_key : 0;
         if (t->failures >= FAILURES_MAX)
                 return -ENOENT;
         if (t->begin != offset || t->end > w->item.size)
@@ -180,6 +186,7 @@ int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64
                 t->failures = FAILURES_MAX;
         }
         t->running_batch = !error && t->end < w->item.size ? all->batch : 0;
+        all->completed |= !error && !t->running_batch;
         return t->running_batch ? -EINPROGRESS : error;
 }
 
@@ -231,6 +238,10 @@ int transfer_stage_file(struct applier *c, const struct queued_change *w, uint64
 
 void transfer_begin_batch(struct transfers *all, uint64_t received_version)
 {
+        for (struct transfer *t = all->slot; t < all->slot + TRANSFERS_MAX; t++)
+                if (!t->known_version || !received_version)
+                        t->known_version = received_version;
+        all->completed = false;
         all->batch++;
         all->received_version = received_version;
         all->unfinished = all->waiting = 0;
@@ -256,6 +267,7 @@ void transfer_handle_announcement(struct applier *c, struct reader *r)
         if ((t->inode && t->inode != u.inode) || (u.file.size > 0 && u.file.size < t->end))
                 drop_data(t); /* The file was replaced or truncated. */
         t->inode = u.inode;
+        t->written_ns = u.written_ns;
         t->offered_size = u.file.size;
         t->announced_batch = all->batch;
 }
@@ -312,7 +324,40 @@ bool transfer_is_new_file(struct applier *c, const struct queued_change *w)
 {
         const struct transfer *t = find_slot(&c->transfers, w->dir, w->name);
 
-        return t && t->running_batch == c->transfers.batch && is_new(c, w);
+        return transfer_is_announced(c, w) || (t && t->running_batch == c->transfers.batch && is_new(c, w));
+}
+
+bool transfer_is_announced(struct applier *c, const struct queued_change *w)
+{
+        const struct transfer *t = find_slot(&c->transfers, w->dir, w->name);
+
+        return t && t->announced_batch == c->transfers.batch && w->is_open &&
+               w->item.size >= APPLY_LARGE_FILE_BYTES;
+}
+
+/* A program completes a file before it refers to that file. A change therefore does not depend on a new file that
+ * was written afterwards. A deletion has no time, and waits in any case. */
+static bool may_depend_on(const struct transfer *t, const struct queued_change *w)
+{
+        if (w->item.type == ITEM_DELETED)
+                return t->queued_batch || w->stamp.version > t->since_version;
+        return !t->written_ns || w->sort_key >= t->written_ns;
+}
+
+bool transfer_blocks_change(struct applier *c, const struct queued_change *w, const struct manifest_row *old)
+{
+        struct transfers *all = &c->transfers;
+        struct transfer *own = find_slot(all, w->dir, w->name);
+        uint64_t created = old->stamp.timeline == c->timeline ? old->name_version : 0;
+
+        if (own) /* A transfer that pauses keeps its data. */
+                own->used_ms = mirror_now_ms();
+        for (const struct transfer *t = all->slot; t < all->slot + TRANSFERS_MAX; t++)
+                if (t != own && is_incomplete(all, t) &&
+                    (t->failures < FAILURES_MAX || t->announced_batch == all->batch) &&
+                    (!t->known_version || created <= t->known_version) && may_depend_on(t, w))
+                        return true;
+        return all->waiting > 0;
 }
 
 uint64_t transfer_oldest_version(const struct transfers *all, const char *path)

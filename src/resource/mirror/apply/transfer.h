@@ -1,4 +1,4 @@
-/* Fetches large files in slices, one slice per batch, so that other changes pass them (mirror rule M37).
+/* Fetches large files in slices, one slice per batch, so that new files pass them (mirror rule M37).
  *
  * The data is collected in an unnamed file. A transfer continues if the primary publishes another version, and
  * can begin while the file is still being written (primary/upload.h). The data is therefore only a guess, which
@@ -16,6 +16,8 @@ struct transfer {
         uint64_t since_version; /* the changes after this version may have passed the file */
         /* the last batch for which the file was announced as an upload, was queued, and remained unfinished */
         uint64_t announced_batch, queued_batch, running_batch;
+        uint64_t known_version; /* the end of the first batch that named the file; 0 during that batch */
+        int64_t written_ns;     /* the last write to a new file that may be unfinished, or else 0 */
         int64_t used_ms;
         uint64_t inode, offered_size; /* from the announcement */
         bool prefetch_failed;
@@ -33,6 +35,7 @@ struct transfers {
         uint64_t batch, received_version;
         /* the queued files that this batch has left for the next one, and the files that found no free slot */
         uint32_t unfinished, waiting;
+        bool completed; /* this batch has fetched the last slice of a file */
         struct transfer slot[TRANSFERS_MAX];
 };
 
@@ -58,6 +61,10 @@ int transfer_take_tail(struct applier *c, const struct queued_change *w);
 
 /* Returns true if `w` is a new file whose transfer makes progress. Such a file does not count as lag. */
 bool transfer_is_new_file(struct applier *c, const struct queued_change *w);
+/* Returns true if `w` is an outdated beginning of a large file that the primary announces as an upload again. */
+bool transfer_is_announced(struct applier *c, const struct queued_change *w);
+/* Returns true if the change `w`, which destroys the entry `old`, might depend on an incomplete file. */
+bool transfer_blocks_change(struct applier *c, const struct queued_change *w, const struct manifest_row *old);
 /* Returns the lowest `since_version` of the incomplete files at or below `path`, or UINT64_MAX if there are
  * none. "" stands for the whole tree. */
 uint64_t transfer_oldest_version(const struct transfers *all, const char *path);

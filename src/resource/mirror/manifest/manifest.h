@@ -287,6 +287,7 @@ struct queued_change {
         int64_t sort_key; /* sort key among the files: the time of the change, in ns */
         /* another file replaced the old one, so a replica must not change it in place (mirror rule M25) */
         bool replaced;
+        bool is_open; /* a program on the primary was still writing the file; set by the queue */
 };
 /* The phases in which a replica applies a batch of changes, in order (mirror rule M15). */
 enum batch_phase { BATCH_DIRECTORIES, BATCH_FILES, BATCH_DELETIONS };
@@ -308,8 +309,9 @@ bool change_queue_has_explicit_deletion(struct manifest *m, const char *dir, con
 /* Returns true if the name is to be removed, including by change_queue_add_implied_deletions(). */
 bool change_queue_has_deletion(struct manifest *m, const char *dir, const char *name);
 /* A batch makes only one attempt to apply each entry (mirror rule M16). change_queue_begin_batch() resets all
- * entries to CHANGE_WAITING. */
-enum queued_change_state { CHANGE_WAITING, CHANGE_ATTEMPTED };
+ * entries to CHANGE_WAITING, and change_queue_unblock() those that wait for a large file. */
+enum queued_change_state { CHANGE_WAITING, CHANGE_ATTEMPTED, CHANGE_BLOCKED };
+void change_queue_unblock(struct manifest *m);
 void change_queue_begin_batch(struct manifest *m);
 void change_queue_set_state(struct manifest *m, const char *dir, const char *name,
                             enum queued_change_state state);

@@ -672,6 +672,8 @@ void manifest_set_timelines(struct manifest *m, const char *name, const struct t
 
 /* --- The change queue --- */
 
+enum { QUEUED_REPLACED = 1, QUEUED_OPEN = 2 }; /* the flags in the column "replaced" */
+
 void change_queue_clear(struct manifest *m)
 {
         EXEC(m, "DELETE FROM wanted");
@@ -687,10 +689,13 @@ static enum batch_phase phase_for_type(enum item_type kind)
 void change_queue_put(struct manifest *m, const struct queued_change *w)
 {
         enum batch_phase part = phase_for_type(w->item.type);
+        bool is_open = w->sort_key == 0; /* The primary has no ctime for such a file. */
+        int64_t place = is_open ? w->item.mtime : w->sort_key;
 
         EXEC(m, "REPLACE INTO wanted(" QUEUE_COLUMNS ") VALUES(?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,?,0,?,?)",
              TEXT(w->dir), TEXT(w->name), ITEM(&w->item), STAMP(w->stamp), INT(w->content_version),
-             INT(w->name_version), INT(part), INT(part == BATCH_FILES ? w->sort_key : 0), INT(w->replaced));
+             INT(w->name_version), INT(part), INT(part == BATCH_FILES ? place : 0),
+             INT((w->replaced ? QUEUED_REPLACED : 0) | (is_open ? QUEUED_OPEN : 0)));
 }
 
 void change_queue_reorder(struct manifest *m, const char *dir, const char *name, int64_t order)
@@ -748,6 +753,11 @@ void change_queue_begin_batch(struct manifest *m)
         EXEC(m, "UPDATE wanted SET state = 0 WHERE state <> 0");
 }
 
+void change_queue_unblock(struct manifest *m)
+{
+        EXEC(m, "UPDATE wanted SET state = 0 WHERE state = ?", INT(CHANGE_BLOCKED));
+}
+
 void change_queue_set_state(struct manifest *m, const char *dir, const char *name,
                             enum queued_change_state state)
 {
@@ -771,7 +781,8 @@ void change_queue_for_each(struct manifest *m, enum batch_phase part, enum queue
                 w.content_version = column_number(q, COLUMN_AFTER_ITEM + 2);
                 w.name_version = column_number(q, COLUMN_AFTER_ITEM + 3);
                 w.sort_key = (int64_t)column_number(q, COLUMN_AFTER_ITEM + 6);
-                w.replaced = column_number(q, COLUMN_AFTER_ITEM + 7) != 0;
+                w.replaced = column_number(q, COLUMN_AFTER_ITEM + 7) & QUEUED_REPLACED;
+                w.is_open = column_number(q, COLUMN_AFTER_ITEM + 7) & QUEUED_OPEN;
                 more = on_wanted(user, &w);
                 item_destroy(&w.item);
         }

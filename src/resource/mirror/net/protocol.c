@@ -251,10 +251,12 @@ void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t
         writer_put_u32(to, t->unpublished_ms);
         encode_name(to, t->unpublished_reason);
         encode_name(to, t->skipped_mount);
-        if (t->abridged) {
-                writer_put_u8(to, true);
+        if (t->abridged || t->incomplete)
+                writer_put_u8(to, t->abridged);
+        if (t->abridged)
                 writer_put_u64(to, t->digest);
-        }
+        if (t->incomplete)
+                writer_put_u8(to, true);
         channel_end_message(w);
 }
 
@@ -272,6 +274,7 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
         decode_optional_text(r, ret->skipped_mount);
         ret->abridged = reader_remaining(r) && reader_get_u8(r) != 0;
         ret->digest = ret->abridged ? reader_get_u64(r) : 0;
+        ret->incomplete = reader_remaining(r) && reader_get_u8(r) != 0;
         r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
 
@@ -310,7 +313,10 @@ void proto_send_pages_request(struct channel *w, const struct queued_change *new
 
 void proto_send_upload(struct channel *w, const struct proto_upload *u)
 {
-        writer_put_u64(begin_file_request(w, PROTO_UPLOAD, &u->file), u->inode);
+        struct writer *to = begin_file_request(w, PROTO_UPLOAD, &u->file);
+
+        writer_put_u64(to, u->inode);
+        writer_put_u64(to, (uint64_t)u->written_ns);
         channel_end_message(w);
 }
 
@@ -341,6 +347,7 @@ void proto_decode_upload(struct reader *r, struct proto_upload *ret)
 {
         decode_file_range(r, &ret->file);
         ret->inode = reader_get_u64(r);
+        ret->written_ns = reader_remaining(r) ? (int64_t)reader_get_u64(r) : 0;
 }
 
 void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes, size_t n)

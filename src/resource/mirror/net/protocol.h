@@ -112,7 +112,7 @@ struct proto_changes_request {
         uint32_t inline_budget;          /* maximum total bytes of inline content in the reply */
         char error[PROTO_REASON_SIZE];   /* why a change could not be applied, or ""; optional */
         char warning[PROTO_REASON_SIZE]; /* a problem of the replica's files, or ""; optional */
-        uint32_t transferring; /* how many of the `unfinished` entries are arriving in slices; optional */
+        uint32_t transferring;           /* how many of the `unfinished` entries await slices; optional */
         /* With `full_listing`, the replica's position in an earlier timeline, or {0}; optional. The primary may
          * then send only the later changes, and a digest in place of the other entries (mirror rule M39). */
         struct version_stamp resume_from;
@@ -133,6 +133,7 @@ struct proto_changes_end {
         char skipped_mount[PROTO_REASON_SIZE];
         bool abridged;   /* the full listing has only the changes after `resume_from` */
         uint64_t digest; /* from manifest_compute_digest(); sent only if `abridged` is set */
+        bool incomplete; /* until a full scan ends, changes are published in any order (mirror rule M15) */
 };
 struct proto_file_request {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];
@@ -144,6 +145,7 @@ struct proto_file_request {
 struct proto_upload {
         struct proto_file_request file; /* the file, with the size that may be fetched in advance */
         uint64_t inode;
+        int64_t written_ns; /* the time of the file's last change if that was a write, or else 0; optional */
 };
 
 void proto_send_hello(struct channel *w, const struct proto_hello *h);

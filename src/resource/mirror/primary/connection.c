@@ -522,6 +522,7 @@ static int send_changes(struct connection *c, const struct proto_changes_request
                                       sizeof(changes_end.skipped_mount));
         manifest_begin(c->manifest);
         changes_end.version = manifest_get_number(c->manifest, "version");
+        changes_end.incomplete = manifest_get_number(c->manifest, "incomplete");
         /* Send the list of all files if the manifest no longer has all deletions that the replica has missed.
          * Do the same if the replica is ahead, which happens when this machine was reverted to a snapshot. */
         changes_end.full_listing |= a->after_version < manifest_get_number(c->manifest, "pruned") ||

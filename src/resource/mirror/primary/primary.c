@@ -220,6 +220,8 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         if (!l->skip_deferred && m->file_events && k->deferred == 0 && k->errors == 0 &&
             !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->in_full_scan)
                 mark_vanished_files_resolved(l, before);
+        if (l->next_full_scan_ms == 0)
+                manifest_set_number(m->manifest, "incomplete", true);
         if (k->version != before ||
             /* A full scan in progress may also have increased the version. Store it in that case too;
              * otherwise the entries with higher versions would be sent to the replicas repeatedly. */
@@ -331,6 +333,8 @@ bool primary_scan_full(struct mirror_primary *l)
         l->next_full_scan_ms = INT64_MAX;
         l->scan.errors = l->scan.deferred = 0;
         l->in_full_scan = true;
+        if (!m->file_events)
+                manifest_set_number(m->manifest, "incomplete", true);
         bool scanned = scan_full_tree(&l->scan, on_full_scan_yield, l);
         /* `next_full_scan_ms` is 0 if file events or the results of a scan were lost in the meantime. */
         bool whole = scanned && l->next_full_scan_ms != 0;
@@ -342,6 +346,7 @@ bool primary_scan_full(struct mirror_primary *l)
         if (whole && l->scan.errors == 0 && l->scan.deferred == 0)
                 mark_vanished_files_resolved(l, before);
         manifest_set_number(m->manifest, "version", l->scan.version);
+        manifest_set_number(m->manifest, "incomplete", !whole);
         if (l->scan.version != before) {
                 uint64_t pruned = manifest_prune_tombstones(m->manifest, l->scan.timeline, TOMBSTONES_MAX);
                 if (pruned > manifest_get_number(m->manifest, "pruned"))
@@ -612,6 +617,7 @@ int primary_begin_timeline(struct mirror_primary *l)
         manifest_content_prune(m->manifest, CONTENT_REPLACED_NOT_APPENDED, INT64_MAX);
         manifest_set_number(m->manifest, "version", l->scan.version);
         manifest_set_number(m->manifest, "floor", l->scan.version);
+        manifest_set_number(m->manifest, "incomplete", l->scan.after_restart);
         error = manifest_commit(m->manifest);
         if (error)
                 return error;

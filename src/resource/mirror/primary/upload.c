@@ -4,9 +4,13 @@
 #include "base/clock.h"
 #include "base/text.h"
 #include "resource/mirror/apply/apply.h"
+#include "resource/mirror/fs/sparse.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <time.h>
 #include <unistd.h>
 
 /* A smaller file is hashed and transferred quickly enough once it is complete. */
@@ -14,6 +18,14 @@
 #define HASH_STEP_BYTES (4 << 20)
 #define HASH_SLICE_NS   50000000 /* time for which one scan hashes one upload */
 #define SETTLE_NS       20000000 /* two ticks of the slowest timestamp clock (mirror rule M4) */
+/* A file is published as it is if its writer pauses for so long, because other changes may be waiting. */
+#define PAUSE_MAX_NS       3000000000LL
+#define NEW_FILE_AGE_S     600
+#define SAMPLE_COUNT       256
+#define SAMPLE_INTERVAL_NS 1000000000LL
+/* A file that is filled more slowly (100 kB/s) is probably a preallocated log, and is published as it changes. */
+#define FILL_NS_PER_BYTE 10000
+#define FILL_GRACE_NS    10000000000LL
 /* The manifest's value "uploads" has one null-terminated "INODE PATH" for each upload. */
 #define LIST_SIZE (TRANSFERS_MAX * (ITEM_PATH_SIZE + 24))
 
@@ -24,9 +36,67 @@ static uint64_t get_published_size(struct manifest *m, const char *dir, const ch
         return manifest_get(m, dir, name, &r) ? r.item.size : 0;
 }
 
+static int64_t ns_since_change(const struct stat *st)
+{
+        return llabs(clock_now_ns(CLOCK_REALTIME) - item_timespec_ns(&st->st_ctim));
+}
+
+/* Estimates the unwritten bytes. After fallocate(), only the content shows them. */
+static uint64_t count_empty_bytes(int fd, const struct stat *st)
+{
+        uint64_t size = (uint64_t)st->st_size, step = size / SAMPLE_COUNT, empty = 0;
+        uint8_t sample[64];
+
+        for (uint64_t i = 1; i <= SAMPLE_COUNT; i++)
+                if (pread(fd, sample, sizeof(sample), (off_t)(i * step - sizeof(sample))) == sizeof(sample) &&
+                    sparse_is_all_zero(sample, sizeof(sample)))
+                        empty += step;
+        return empty;
+}
+
+static bool was_just_created(int fd)
+{
+        struct statx st;
+
+        return statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &st) == 0 && st.stx_mask & STATX_BTIME &&
+               time(NULL) - st.stx_btime.tv_sec < NEW_FILE_AGE_S;
+}
+
+bool upload_is_being_filled(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st)
+{
+        uint64_t size = (uint64_t)st->st_size;
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
+        struct busy_file *f = size < SLOW_FILE_BYTES || l->has_waiters || ns_since_change(st) > PAUSE_MAX_NS
+                                      ? NULL
+                                      : busy_files_add(l->busy_files, dir, name);
+
+        if (!f)
+                return false;
+        struct fill_state *s = &f->fill;
+        bool first = s->inode != st->st_ino;
+        if (first)
+                *s = (struct fill_state){.inode = st->st_ino};
+        if (first ? !was_just_created(fd) : now >= s->until_ns || now - s->sampled_ns < SAMPLE_INTERVAL_NS)
+                return now < s->until_ns;
+        uint64_t empty = count_empty_bytes(fd, st);
+        bool advanced = first ? empty > size / 2
+                              : size == s->size &&
+                                        empty + (uint64_t)(now - s->marked_ns) / FILL_NS_PER_BYTE <= s->empty;
+        s->sampled_ns = now;
+        if (advanced) /* The slowest writer needs this long to reach two more samples. */
+                s->until_ns = now + FILL_GRACE_NS +
+                              (int64_t)(MIN(size, 1ULL << 32) / SAMPLE_COUNT) * 2 * FILL_NS_PER_BYTE;
+        if (advanced || size != s->size) {
+                s->size = size;
+                s->empty = empty;
+                s->marked_ns = now;
+        }
+        return now < s->until_ns;
+}
+
 /* A file that has at most doubled in size since it was published, like a log, is no upload. Neither is a file
  * that a request or a first scan is waiting for (mirror rule M8), or that may have been moved here (rule M6). */
-static bool is_upload(struct scan *l, const char *dir, const char *name, const struct stat *st)
+static bool is_upload(struct scan *l, const char *dir, const char *name, const struct stat *st, bool filling)
 {
         uint64_t size = (uint64_t)st->st_size;
         size_t count = 0;
@@ -34,7 +104,7 @@ static bool is_upload(struct scan *l, const char *dir, const char *name, const s
         if (!l->timeline || l->has_waiters || size < APPLY_LARGE_FILE_BYTES)
                 return false;
         uint64_t published = get_published_size(l->manifest, dir, name);
-        if (published <= size && published >= size / 2)
+        if (!filling && published <= size && published >= size / 2)
                 return false;
         for (const struct busy_file *f = NULL; (f = busy_files_next(l->busy_files, f));) {
                 if (f->pending == PENDING_UPLOAD && f->upload.inode == st->st_ino)
@@ -70,18 +140,20 @@ bool upload_read_file(struct scan *l, int fd, const char *dir, const char *name,
 {
         int64_t ctime = item_timespec_ns(&st->st_ctim);
         uint64_t size = (uint64_t)st->st_size;
-        bool has_writer = content_has_writer(fd);
+        bool has_writer = content_has_writer(fd), filling = upload_is_being_filled(l, fd, dir, name, st);
         struct stat after;
 
-        if ((!has_writer && size < SLOW_FILE_BYTES) || !is_upload(l, dir, name, st))
+        if ((!has_writer && size < SLOW_FILE_BYTES) || (has_writer && ns_since_change(st) > PAUSE_MAX_NS) ||
+            !is_upload(l, dir, name, st, filling))
                 return false;
         struct busy_file *f = busy_files_add(l->busy_files, dir, name);
         if (!f)
                 return false;
         struct upload_state *u = &f->upload;
-        bool unsettled = has_writer || llabs(clock_now_ns(CLOCK_REALTIME) - ctime) < SETTLE_NS;
+        bool unsettled = has_writer || ns_since_change(st) < SETTLE_NS;
         if (unsettled || u->inode != st->st_ino || u->ctime != ctime) {
-                if (busy_files_record_deferral(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC), size))
+                if (!filling &&
+                    busy_files_record_deferral(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC), size))
                         return false;
                 *u = (struct upload_state){.inode = st->st_ino, .ctime = ctime};
         }
@@ -108,16 +180,22 @@ void upload_save_list(struct scan *l)
                 manifest_set_bytes(l->manifest, "uploads", list, n);
 }
 
-/* Returns how many bytes of the upload a replica should fetch in advance. If the replicas have an older
- * version of similar size, a delta transfer probably costs less. */
-static uint64_t get_prefetch_size(const struct mirror_tree *t, struct manifest *m,
-                                  const struct proto_file_request *g)
+/* Nothing is fetched in advance if the replicas have an older version of similar size, because a delta transfer
+ * probably costs less. */
+static void describe_upload(const struct mirror_tree *t, struct manifest *m, bool prefetch,
+                            struct proto_upload *u)
 {
-        auto_close int dir = tree_open_directory(t, g->dir);
+        auto_close int dir = tree_open_directory(t, u->file.dir);
         struct stat st;
 
-        uint64_t size = dir >= 0 && tree_stat(t, dir, g->name, &st) == 0 ? (uint64_t)st.st_size : 0;
-        return size >= SLOW_FILE_BYTES && get_published_size(m, g->dir, g->name) < size / 4 ? size : 0;
+        if (dir < 0 || tree_stat(t, dir, u->file.name, &st) == -1 || st.st_ino != u->inode)
+                return;
+        uint64_t size = (uint64_t)st.st_size;
+        if (prefetch && size >= SLOW_FILE_BYTES &&
+            get_published_size(m, u->file.dir, u->file.name) < size / 4)
+                u->file.size = size;
+        if (item_timespec_ns(&st.st_mtim) == item_timespec_ns(&st.st_ctim))
+                u->written_ns = item_timespec_ns(&st.st_mtim);
 }
 
 void upload_announce(struct channel *w, const struct mirror_tree *t, struct manifest *m, bool prefetch)
@@ -131,7 +209,7 @@ void upload_announce(struct channel *w, const struct mirror_tree *t, struct mani
                 if (*at != ' ' || strlen(at) > ITEM_PATH_SIZE)
                         return;
                 text_copy(u.file.name, sizeof(u.file.name), item_path_split(at + 1, u.file.dir));
-                u.file.size = prefetch ? get_prefetch_size(t, m, &u.file) : 0;
+                describe_upload(t, m, prefetch, &u);
                 proto_send_upload(w, &u);
         }
 }

@@ -1,11 +1,13 @@
 /* An upload is a large new file that the primary has not published yet, because the file is still being
- * written or hashed (mirror rule M37). An upload delays no other file, and does not count as lag. The replicas
+ * written or hashed (mirror rule M37). An upload delays no new file, and does not count as lag. The replicas
  * learn its name, and may fetch its beginning in advance (apply/transfer.h). */
 #pragma once
 
 #include "resource/mirror/net/protocol.h"
 #include "resource/mirror/scan/content.h"
 
+/* Returns true if the open file is new, has got its size in advance, and is still being filled with data. */
+bool upload_is_being_filled(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st);
 /* Returns false if the open file `fd`, whose status is `st`, must be read in the normal way. Otherwise
  * `*ret_result` is CONTENT_UPLOAD, or CONTENT_OK once `ret_hash` is the hash of the finished file. */
 bool upload_read_file(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st,

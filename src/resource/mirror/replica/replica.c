@@ -14,7 +14,7 @@
 
 #define LONG_POLL_MS 500 /* ms for which the primary may delay its reply to wait for changes */
 /* The long-poll time while applied changes have not been flushed to disk. It is short so that the flush is
- * not delayed much, but lets a batch that follows soon share the flush. */
+ * not delayed much, but lets a batch that follows soon share the flush. Blocked changes are retried as often. */
 #define UNFLUSHED_LONG_POLL_MS 50
 #define RECONNECT_DELAY_MS     300  /* maximum ms between connection attempts */
 #define DISK_FULL_RETRY_MS     3000 /* ms before a retry when the disk is full */
@@ -67,6 +67,14 @@ static void update_status(struct mirror_replica *f)
                   c->unfinished > 0 && c->error_text[0] ? c->error_text : f->unpublished_reason);
         text_copy(is.skipped_text, sizeof(is.skipped_text), f->scan.skipped_text);
         is.unfinished += transfer_list_files(&c->transfers, is.large_files, sizeof(is.large_files));
+        if (c->blocked > 0 && is.large_files[0]) {
+                if (!is.missing_text[0])
+                        text_format(is.missing_text, sizeof(is.missing_text),
+                                    "changes to existing files wait for the transfer of %s", is.large_files);
+                size_t n = strlen(is.large_files);
+                text_format(is.large_files + n, sizeof(is.large_files) - n,
+                            " and later changes or deletions");
+        }
         notify |= strcmp(is.large_files, f->mirror->status.large_files) != 0;
         mirror_set_role_status(f->mirror, &is);
         if (notify)
@@ -285,6 +293,7 @@ static int flush_and_report_position(struct mirror_replica *f)
 
 static int apply_received_changes(struct mirror_replica *f, const struct proto_changes_end *changes_end)
 {
+        f->applier.primary_incomplete = changes_end->incomplete;
         replica_progress_begin(f);
         change_hook_begin_batch(f->mirror->on_change);
         int error = apply_queued_changes(&f->applier, changes_end->version, changes_end->resolved_version);
@@ -299,7 +308,8 @@ static int apply_received_changes(struct mirror_replica *f, const struct proto_c
  * lag and limit the position. */
 static bool lacks_only_busy_files(const struct mirror_replica *f, const struct proto_changes_end *reply)
 {
-        return f->applier.superseded > 0 && f->applier.superseded == f->applier.unfinished &&
+        return f->applier.superseded > 0 &&
+               f->applier.superseded + f->applier.blocked == f->applier.unfinished &&
                reply->unpublished_ms >= UNREADABLE_AFTER_MS;
 }
 
@@ -360,11 +370,12 @@ static int pull_changes_once(struct mirror_replica *f)
         struct proto_changes_request ask = {
                 .after_version = f->received_version,
                 .full_listing = f->needs_full_listing || f->received_version == 0,
-                .long_poll_ms = unsynced && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS ? UNFLUSHED_LONG_POLL_MS
-                                                                                     : f->long_poll_ms,
+                .long_poll_ms = (unsynced || f->applier.blocked) && f->long_poll_ms > UNFLUSHED_LONG_POLL_MS
+                                        ? UNFLUSHED_LONG_POLL_MS
+                                        : f->long_poll_ms,
                 .inline_budget = SMALL_FILES_BYTES_MAX,
                 .unfinished = change_queue_count(f->mirror->manifest) + f->root_is_new,
-                .transferring = f->applier.transfers.unfinished,
+                .transferring = f->applier.transfers.unfinished + f->applier.blocked,
                 .position = newest.timeline == f->applier.timeline && !f->scan_pending ? newest.version : 0};
         struct proto_changes_end changes_end = {0};
         int64_t now = mirror_now_ms();

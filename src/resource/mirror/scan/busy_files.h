@@ -33,6 +33,10 @@ struct busy_file {
                 int64_t ctime;
                 uint8_t hash[MIRROR_HASH_SIZE]; /* of the first `hashed` bytes, for hash_restore_state() */
         } upload;
+        struct fill_state {
+                uint64_t inode, size, empty; /* `empty` bytes were unwritten at `marked_ns` */
+                int64_t sampled_ns, marked_ns, until_ns;
+        } fill;
         char path[];
 };
 

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "resource/mirror/backlog.h"
 #include "resource/mirror/mirror.h"
+#include "resource/mirror/primary/upload.h"
 #include "resource/mirror/scan/exclude.h"
 #include "resource/mirror/snapshot/snapshot.h"
 
@@ -222,7 +223,8 @@ static enum change_pattern classify_change_pattern(struct read_context *r)
 
         if ((!snapshots_find(l->snapshots, r->path) &&
              snapshots_fetch_failure_age(l->snapshots, r->path) > FETCH_FAILURE_EXPIRY_MS) ||
-            ms_since_last_change(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS)
+            ms_since_last_change(&r->state) > SNAPSHOT_IDLE_EXPIRY_MS ||
+            upload_is_being_filled(l, t->fd, t->dir, t->name, &t->st))
                 return CHANGE_SLOW;
         if (!manifest_get(l->manifest, t->dir, t->name, &old))
                 return CHANGE_IN_PLACE;

@@ -1,4 +1,4 @@
-"""Large files arrive intact, also while they are being written and between releases. They delay no other file."""
+"""Large files arrive intact, also while they are being written and between releases. They delay no new file."""
 import os
 import random
 import re
@@ -94,6 +94,69 @@ def test_a_failover_during_an_upload_lacks_only_that_file(cluster):
     s.c.power_on("alpha")
     assert s.wait_alike("beta") == files
     assert film in s.quarantined("alpha").values()
+
+
+def test_a_failover_after_git_gc_keeps_the_commits(cluster):
+    s = Site(cluster, settings="rate = 100M")
+    s.sh("alpha", "git init -q; head -c 20M /dev/urandom >f; git add f; rm f; git -c user.name=a -c user.email=a@example.org commit -qm old")
+    s.wait_alike("alpha")
+    s.c.reconfigure(s.c.text.replace("100M", "100K"))
+    for name in s.names:
+        s.c[name].haven("reload")
+    s.sh("alpha", "git gc -q")
+    wait_for(lambda: (s.lag("alpha") or 0) > 8, PATIENCE, "the transfer has outlasted the setting loss")
+    s.c.power_cut("alpha")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    assert s.sh("beta", "git show HEAD:f | wc -c") == "%d\n" % (20 * MIB)
+
+
+@pytest.mark.parametrize("size", ["900K", "30M"])
+def test_an_index_does_not_arrive_before_the_file_that_it_names(cluster, size):
+    s = Site(cluster, settings="rate = 50K  loss = 10m")
+    s.sh("alpha", "echo old >data.1; echo data.1 >current")
+    s.wait_alike("alpha")
+    s.wait_replicated("alpha", time.monotonic())
+    s.sh("alpha", "head -c %s /dev/urandom >../data.2; echo data.2 >../current; mv ../data.2 ../current .; rm data.1" % size)
+    s.wait_text("beta", "% copied")
+    s.c.power_cut("alpha")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    s.sh("beta", "test -s $(cat current)")
+
+
+# Fills 200 MiB at about 3 MB/s, and meanwhile rewrites an existing file.
+FILL = """import mmap, os, random, sys, time
+how, size, block = sys.argv[1], 200 << 20, os.urandom(1 << 15)
+os.chdir(sys.argv[2])
+f = os.open("film", os.O_RDWR | os.O_CREAT)
+os.posix_fallocate(f, 0, size) if "fallocate" in how else os.ftruncate(f, size)
+time.sleep(5 * ("late" in how))
+offsets, mapped = list(range(0, size, len(block))), mmap.mmap(f, size)
+if "random" in how:
+    random.shuffle(offsets)
+for count, at in enumerate(offsets):
+    if "mmap" in how:
+        mapped[at:at + len(block)] = block
+    else:
+        os.pwrite(f, block, at)
+    if count % 20 == 0:
+        with open("next", "w") as page:
+            page.write(str(count))
+        os.rename("next", "index.html")
+        print("block", count, flush=True)
+    time.sleep(0.01)
+"""
+
+
+@pytest.mark.parametrize("how", ["ftruncate", "fallocate-random-late", "ftruncate-mmap", "fallocate-mmap-random"])
+def test_a_file_whose_size_is_set_first_does_not_prevent_a_failover(cluster, how):
+    s = Site(cluster)
+    s.wait_replicated("alpha", time.monotonic())
+    writer = s.c.machine("alpha").start("fill", "python3", "-c", FILL, how, WWW)
+    wait_for(lambda: "block 2600" in writer.output(), PATIENCE, writer.output)
+    assert "is not ready" not in s.text("beta") and "exceeds" not in s.text("beta")
+    s.c.power_cut("alpha")
+    s.c.wait_group("site", "beta")
+    assert int(s.sh("beta", "cat index.html")) > 2000
 
 
 def remove_rate_limit(s):

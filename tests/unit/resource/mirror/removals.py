@@ -167,7 +167,7 @@ REMOVALS = [
     ("M14", "held-back files are not quarantined when another primary starts", "primary/primary.c",
      "        apply_quarantine_held_files(&c);\n", "", "scenarios moved_and_old_name_used_again"),
     ("M15", "files are applied in the order of their names instead of their changes", "manifest/queries.c",
-     "part == BATCH_FILES ? w->sort_key : 0", "0", "copies files_come_in_the_order_of_their_changes"),
+     "part == BATCH_FILES ? place : 0", "0", "copies files_come_in_the_order_of_their_changes"),
     ("M15", "links are created before their targets", "scan/scan.c",
      "                t->ctime = item_timespec_ns(&t->st.st_ctim);\n        }\n", "        }\n",
      "scenarios a_link_comes_after_what_it_leads_to"),

@@ -1,4 +1,4 @@
-/* A replica fetches a large file in slices, also while it is being written. Other changes pass it (mirror rule M37). */
+/* A replica fetches a large file in slices, also while it is being written. New files pass it (mirror rule M37). */
 #include "scene.h"
 
 #include "base/file.h"
@@ -183,10 +183,10 @@ static void a_new_file_delays_a_switchover_but_no_failover(void **state)
         assert_true(change(FILM));
         int64_t received_ms = replica->received_ms;
         assert_true(change("echo paid >b/order; rm a/x"));
-        sh(1, "test -e b/order; test ! -e a/x; test ! -e a/film");
+        sh(1, "test -e b/order; test -e a/x; test ! -e a/film");
         assert_false(play_follow(&p, 1));
         assert_int_equal(replica->received_ms, received_ms);
-        assert_string_equal(p.node[1].m.status.large_files, "a/film");
+        assert_string_equal(p.node[1].m.status.large_files, "a/film and later changes or deletions");
         finish();
         assert_string_equal(p.node[1].m.status.large_files, "");
 }
@@ -198,8 +198,94 @@ static void a_failover_keeps_the_file_and_the_files_that_it_replaces(void **stat
         change("rm a/x; echo paid >b/order");
         play_lead(&p, 1);
         play_level(&p);
-        assert_true(is_aside(0, "credits") && is_aside(1, "^one$") && has(2, "paid", true));
+        assert_true(is_aside(0, "credits") && has(1, "^one$", true) && has(2, "paid", true));
         assert_false(is_aside(0, "^paid$"));
+}
+
+static void changes_to_existing_files_wait_and_count_as_lag(void **state)
+{
+        change("seq 20000 >log; seq 400000 >index; echo old | tee renamed truncated >rewritten");
+        finish();
+        sh(1, "cksum log index renamed truncated rewritten a/x >../before");
+        assert_false(change(
+                FILM
+                "; echo film >>log; echo film | dd of=index conv=notrunc status=none; "
+                "echo film >new; mv new renamed; : >truncated; echo film >rewritten; mv a/x a/z; chmod 600 a/film"));
+        assert_non_null(strstr(p.node[1].m.status.missing_text, "a/film"));
+        change("mv a/film b/film");
+        play_crash(&p, 1);
+        play_follow(&p, 1);
+        sh(1, "cksum log index renamed truncated rewritten a/x | cmp - ../before");
+        finish();
+}
+
+static void a_file_that_is_newer_than_the_large_one_can_change(void **state)
+{
+        change(FILM);
+        change("echo open | tee lock >order");
+        assert_true(change("echo paid >order; rm lock"));
+        sh(1, "grep -q paid order; test ! -e lock; test ! -e a/film");
+        finish();
+}
+
+static void two_replaced_files_do_not_wait_for_each_other(void **state)
+{
+        change("echo old | tee 1 >2");
+        change("for i in 1 2; do head -c 3M /dev/urandom >new; mv new $i; done; rm a/x");
+        sh(1, "test -e a/x");
+        finish();
+}
+
+static void a_change_passes_an_upload_that_is_written_afterwards(void **state)
+{
+        begin_upload(UPLOAD);
+        sh(0, "echo new >a/x; rm b/y");
+        look_into("a");
+        look_into("b");
+        look_into("b");
+        turn();
+        sh(1, "grep -q one a/x");
+        sh(0, "echo more >>a/upload");
+        turn();
+        sh(1, "grep -q new a/x; test -e b/y");
+        end_upload("true");
+}
+
+static void old_data_stays_until_a_restarted_primary_has_scanned_all_files(void **state)
+{
+        use_file_events();
+        play_crash(&p, 0);
+        sh(0, FILM "; echo film >b/y");
+        p.same = p.trusts = true;
+        play_lead(&p, 0);
+        look_into("b");
+        play_follow(&p, 1);
+        sh(1, "! grep -q film b/y");
+        assert_true(primary_scan_full(&p.node[0].lead));
+        finish();
+}
+
+static void the_fields_for_the_order_keep_their_format(void **state)
+{
+        static const char upload[] = "\0\1a\0\1f"
+                                     "\0\0\0\0\2\0\0\0"
+                                     "\0\0\0\0\0\0\0\0"
+                                     "\0\0\0\0\0\0\0\7"
+                                     "\0\0\0\0\0\0\0\5";
+        static const char end[] = "\0\0\0\0\0\0\0\7"
+                                  "\0\0\0\0\0\0\0\6"
+                                  "\0\0\0\0\0\0\0\0\0"
+                                  "\0\1";
+        struct proto_changes_end e;
+        struct proto_upload u;
+        struct reader r;
+
+        reader_init(&r, upload, sizeof(upload) - 1);
+        proto_decode_upload(&r, &u);
+        assert_true(!r.failed && u.inode == 7 && u.written_ns == 5);
+        reader_init(&r, end, sizeof(end) - 1);
+        proto_decode_changes_end(&r, &e);
+        assert_true(!r.failed && e.version == 7 && !e.abridged && e.incomplete);
 }
 
 static void a_link_and_the_deletions_wait_for_the_target(void **state)
@@ -305,6 +391,12 @@ int main(int argc, char **argv)
                 TEST(a_rate_limit_is_not_spent_on_a_guess),
                 TEST(a_new_file_delays_a_switchover_but_no_failover),
                 TEST(a_failover_keeps_the_file_and_the_files_that_it_replaces),
+                TEST(changes_to_existing_files_wait_and_count_as_lag),
+                TEST(a_file_that_is_newer_than_the_large_one_can_change),
+                TEST(two_replaced_files_do_not_wait_for_each_other),
+                TEST(a_change_passes_an_upload_that_is_written_afterwards),
+                TEST(old_data_stays_until_a_restarted_primary_has_scanned_all_files),
+                cmocka_unit_test(the_fields_for_the_order_keep_their_format),
                 TEST(a_link_and_the_deletions_wait_for_the_target),
                 TEST(a_link_waits_for_an_unpublished_file),
                 TEST(a_long_append_is_passed_and_counts_as_lag),
