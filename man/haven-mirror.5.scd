@@ -294,11 +294,18 @@ groups except addresses wait up to 30 seconds for that. On a receiver, _haven-mi
 A directory arrives before its files, and a symbolic link after the earlier files at or below its target. Nothing is deleted while such a
 link waits.
 
-Other changes pass a file of 1 MiB or more whose transfer takes longer than about 0.1 s. A small file can thus arrive before a large one
-that it refers to, unless you run *haven mirror wait* in between. Up to eight such files do not count as lag if the replica has less than a
-quarter of their size. A failover takes place without them, and its event names them; a switchover waits for them.
+New files pass a file of 1 MiB or more whose transfer takes longer than about 0.1 s. Deletions and changes to existing files wait for it, so
+a failover during a compaction such as *git gc* finds the old data. A change that waits counts as lag. A deletion does not, and a failover
+undoes it. A replica whose disk is full applies deletions at once.
 
-Other changes also pass a large *chown -R*, *chmod -R* or *touch*, which counts as lag until it has been sent.
+While a large new file is still being written, a change waits only for the next write to that file. If a program refers to an unfinished
+file, or to a large file from a new one, the reference can arrive first; run *haven mirror wait* in between to prevent that.
+
+Up to eight large files do not count as lag if the replica has less than a quarter of their size. Neither does a new file whose size was set
+in advance, while it is being filled at 100 kB/s or more. A failover takes place without these files, and its event names them; a switchover
+waits for them.
+
+Other changes pass a large *chown -R*, *chmod -R* or *touch*, which counts as lag until it has been sent.
 
 # WRITE PROTECTION ON REPLICAS
 
