@@ -385,6 +385,10 @@ The quarantine is the directory _aside_ next to _deleted_ (see *DELETED FILES*),
 *mirror-files-quarantined*, or *mirror-receiver-warning* on a receiver, where you must remove them manually. A node that has no space to
 quarantine a file leaves the file in place, and reports the change as failed.
 
+Only root can enter the directory that holds the deleted and quarantined files, even after a recursive *chown* or *chmod*.
+If another user could write to the directory, haven logs a warning and moves its contents to a subdirectory _untrusted-NUMBER_. Copy the
+files that you need from there, and remove the subdirectory.
+
 # VERIFICATION
 
 Every node and receiver records each file's checksum in its manifest. A background scrub, which resumes after a restart, compares the files

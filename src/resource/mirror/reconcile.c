@@ -369,6 +369,7 @@ static bool repair_tree_marker_and_work_area(void)
         if (t->root == -1 || !tree_is_available(t) || !is_file_system_working(t))
                 return false;
         tree_metadata_repair_marker(&mirror_main.metadata, t);
+        tree_protect_work_area(t);
         if (mirror_main.running_role != MIRROR_GOAL_PRIMARY)
                 return tree_has_work_area(t);
         tree_metadata_repair_work_area(&mirror_main.metadata, t);

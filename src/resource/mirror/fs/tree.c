@@ -3,7 +3,9 @@
 #include "resource/mirror/fs/tree.h"
 
 #include "base/array.h"
+#include "base/clock.h"
 #include "base/directory.h"
+#include "base/log.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/mirror/fs/attributes.h"
@@ -27,7 +29,8 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define MARKER_XATTR "trusted.haven.mirror"
+#define MARKER_XATTR     "trusted.haven.mirror"
+#define UNTRUSTED_PREFIX "untrusted-"
 
 const char *const tree_work_dir_names[WORK_DIR_COUNT] = {"new", "swap", "held", "aside"};
 
@@ -91,13 +94,54 @@ static void copy_project_id(int like, int dir)
         (void)ioctl(dir, FS_IOC_FSSETXATTR, &own);
 }
 
+static bool is_open_to_others(int fd, mode_t access)
+{
+        struct stat st;
+
+        return fstat(fd, &st) == 0 && (st.st_uid != geteuid() || st.st_mode & access);
+}
+
+/* Closes the work area `own` after a recursive chown or chmod. If another user could write to it, its records and
+ * files may be forged, so they are moved out of use. */
+static int secure_work_area(const struct mirror_tree *t, int own)
+{
+        bool forged = is_open_to_others(own, 022);
+        auto_listing struct dir_listing names = {0};
+        char name[64];
+
+        if (is_open_to_others(own, 077) &&
+            (fchown(own, geteuid(), getegid()) == -1 || fchmod(own, 0700) == -1))
+                return -errno;
+        for (int i = 0; i < WORK_DIR_COUNT; i++) {
+                auto_close int fd = tree_open_below(own, tree_work_dir_names[i]);
+                forged |= is_open_to_others(fd, 022);
+        }
+        if (!forged)
+                return 0;
+        text_format(name, sizeof(name), UNTRUSTED_PREFIX "%lld", (long long)clock_now_ns(CLOCK_REALTIME));
+        auto_close int to = make_directory(own, name);
+        int error = to < 0 ? to : dir_listing_read(own, ".", &names);
+        for (size_t i = 0; i < names.count; i++)
+                if (strncmp(names.name[i], UNTRUSTED_PREFIX, strlen(UNTRUSTED_PREFIX)) != 0 &&
+                    renameat(own, names.name[i], to, names.name[i]) == -1 && errno != ENOENT)
+                        error = -errno;
+        if (!error)
+                log_warning(
+                        "%s: moved the deleted and quarantined files to %s/%s, because another user could change them; copy the files that you need, and remove that directory",
+                        t->path, t->work_path, name);
+        return error;
+}
+
 /* Creates the work area, and opens it as `work_fd`. Descriptors that are open in `t` keep their numbers. */
 static int create_work_dirs(const struct mirror_tree *t, int work_fd[static WORK_DIR_COUNT])
 {
         auto_close int at = openat(t->root, t->work_area_inside ? "." : "..", O_PATH | O_CLOEXEC);
         auto_close int work = at == -1 ? -errno : make_directory(at, TREE_WORK_AREA_NAME);
         auto_close int own = make_directory(work, t->work_area_inside ? "." : strrchr(t->path, '/') + 1);
+        int error = own < 0 ? own : secure_work_area(t, own);
 
+        if (error)
+                return error;
         for (int i = 0; i < WORK_DIR_COUNT; i++) {
                 auto_close int fd = make_directory(own, tree_work_dir_names[i]);
 
@@ -146,13 +190,13 @@ int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TR
         text_copy(t.path, sizeof(t.path), path);
         const char *name = strrchr(t.path, '/') + 1;
         error = open_root(&t, name, &st);
-        error = error ? error : create_work_dirs(&t, t.work_fd);
-        t.has_ordered_writes = !error && write_order_is_preserved(t.root);
         if (t.work_area_inside)
                 text_format(t.work_path, sizeof(t.work_path), "%s/%s", path, TREE_WORK_AREA_NAME);
         else
                 text_format(t.work_path, sizeof(t.work_path), "%.*s%s/%s", (int)(name - t.path), path,
                             TREE_WORK_AREA_NAME, name);
+        error = error ? error : create_work_dirs(&t, t.work_fd);
+        t.has_ordered_writes = !error && write_order_is_preserved(t.root);
         if (error) {
                 text_format(
                         why, TREE_ERROR_SIZE,
@@ -173,14 +217,31 @@ void tree_close(struct mirror_tree *t)
         *t = TREE_CLOSED;
 }
 
+static int open_work_area(const struct mirror_tree *t)
+{
+        return openat(t->work_fd[WORK_DIR_STAGING], "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+void tree_protect_work_area(const struct mirror_tree *t)
+{
+        auto_close int own = open_work_area(t);
+
+        if (is_open_to_others(own, 077) && !is_open_to_others(own, 022))
+                (void)fchmod(own, 0700);
+}
+
 bool tree_has_work_area(const struct mirror_tree *t)
 {
-        struct stat part;
+        auto_close int own = open_work_area(t);
+        struct stat part, named;
 
         for (int i = 0; i < WORK_DIR_COUNT; i++)
-                if (fstat(t->work_fd[i], &part) == 0 && part.st_nlink == 0)
+                if ((fstat(t->work_fd[i], &part) == 0 && part.st_nlink == 0) ||
+                    is_open_to_others(t->work_fd[i], 022))
                         return false;
-        return true;
+        /* Another thread's tree_open() may have replaced the directories. */
+        return !is_open_to_others(own, 022) && (fstat(own, &part) == -1 || stat(t->work_path, &named) == -1 ||
+                                                tree_is_same_file(&part, &named));
 }
 
 int tree_restore_work_area(const struct mirror_tree *t)

@@ -53,8 +53,10 @@ bool tree_is_available(const struct mirror_tree *t);
 /* Tests whether the file system of the directory `fd` still reads and writes, without changing anything.
  * Returns 0, -EIO or -EROFS. Blocks while the file system is frozen. */
 int tree_probe(int fd);
-/* Returns true if the work area (the directory .haven) still exists. Operators sometimes remove it together
- * with the quarantined files. */
+/* Withdraws the permission of other users to read the work area. */
+void tree_protect_work_area(const struct mirror_tree *t);
+/* Returns true if the work area (the directory .haven) still exists, and no other user can write to it.
+ * Operators sometimes remove it together with the quarantined files, or include it in a recursive chown. */
 bool tree_has_work_area(const struct mirror_tree *t);
 /* Recreates the directories of the work area (.haven) after they were removed. The descriptors in
  * `t->work_fd` keep their numbers, because other threads may be using them. Returns 0 or a negative errno. */

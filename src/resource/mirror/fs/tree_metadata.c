@@ -79,7 +79,7 @@ void tree_metadata_repair_work_area(struct tree_metadata *s, const struct mirror
                 s->work_area_missing_ms = now;
                 if (tree_restore_work_area(t) == 0)
                         log_warning(
-                                "%s: created the work directory %s again; another program had removed it, with any quarantined files in it; exclude that directory from cleanup and deployment jobs",
+                                "%s: created the work directory %s again; another program had removed it, with any quarantined files in it, or had opened it to other users; exclude that directory from cleanup and deployment jobs",
                                 t->path, t->work_path);
         }
 }
