@@ -7,6 +7,7 @@
 
 #include "base/cleanup.h"
 #include "base/io.h"
+#include "base/log.h"
 #include "base/text.h"
 #include "resource/mirror/apply/rename.h"
 #include "resource/mirror/fs/sparse.h"
@@ -365,6 +366,9 @@ void in_place_recover_append(const struct applier *c, const char *name)
                 return;
         /* Undo the append only if the file's size is within the range that this append could have
          * produced. */
-        if (fstat(fd, &st) == 0 && from > 0 && st.st_size > from && st.st_size <= to)
-                (void)undo_append(fd, (uint64_t)from, mtime);
+        if (fstat(fd, &st) == 0 && from > 0 && st.st_size > from && st.st_size <= to &&
+            !undo_append(fd, (uint64_t)from, mtime))
+                log_error(
+                        "%s: cannot undo an interrupted append to the file with inode %llu: %s; check the disk and the end of that file",
+                        c->tree->path, (unsigned long long)st.st_ino, strerror(errno));
 }

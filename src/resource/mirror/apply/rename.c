@@ -361,6 +361,6 @@ void rename_finish_pending(struct applier *c, bool abandoned)
         free(new);
         free(old);
         /* Remove the journal, so that a later batch does not act on a stale record and delete a name. */
-        if (settled || abandoned)
+        if ((settled && !ferror(f)) || abandoned)
                 unlinkat(c->tree->work_fd[WORK_DIR_STAGING], JOURNAL_NAME, 0);
 }

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "resource/mirror/fs/attributes.h"
 #include "resource/mirror/fs/private_mount.h"
+#include "resource/mirror/lock.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -450,9 +451,45 @@ enum tree_command tree_consume_operator_command(const char *path)
                                            : TREE_COMMAND_NONE;
 }
 
+/* --- Syncing --- */
+
+/* Linux reports a writeback error only once, so the success of a later call proves nothing about earlier writes. */
+static struct {
+        pthread_mutex_t lock;
+        struct tree_sync_failure failure;
+} syncs = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
 int tree_sync_file_system(const struct mirror_tree *t)
 {
-        return syncfs(t->root) == -1 ? -errno : 0;
+        int64_t began = clock_now_ns(CLOCK_REALTIME_COARSE);
+        int error = syncfs(t->root) == -1 ? -errno : 0;
+        struct tree_sync_failure *f = &syncs.failure;
+
+        LOCK_SCOPE(&syncs.lock);
+        if (error && !f->error)
+                log_error(
+                        "%s: cannot flush the files to disk: %s; check the disk; haven verifies the recently written files once flushing works again",
+                        t->path, strerror(-error));
+        if (error) {
+                f->error = error;
+                f->count++;
+        } else if (!f->error) {
+                f->good_ns = began;
+        }
+        return f->error;
+}
+
+struct tree_sync_failure tree_get_sync_failure(void)
+{
+        LOCK_SCOPE(&syncs.lock);
+        return syncs.failure;
+}
+
+void tree_clear_sync_failure(uint64_t count)
+{
+        LOCK_SCOPE(&syncs.lock);
+        if (syncs.failure.count == count)
+                syncs.failure.error = 0;
 }
 
 /* --- Extended attributes --- */
@@ -471,8 +508,9 @@ static int compare_by_name(const void *a, const void *b)
 
 #define ATTRIBUTES_MAX 64
 
-/* Encodes each attribute as its null-terminated name, a 16-bit big-endian length and the value. */
-static size_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *to)
+/* Encodes each attribute as its null-terminated name, a 16-bit big-endian length and the value. Returns
+ * the size or a negative errno. */
+static ssize_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *to)
 {
         static const size_t maximum = ITEM_EXTRA_MAX;
         size_t used = 0;
@@ -482,6 +520,8 @@ static size_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *to
                 if (used + n + 2 > maximum)
                         break;
                 ssize_t size = fgetxattr(fd, name[i], to + used + n + 2, maximum - used - n - 2);
+                if (size == -1 && errno != ENODATA && errno != ERANGE && errno != ENOTSUP)
+                        return -errno;
                 /* With a buffer size of 0, fgetxattr() returns the size of the value without copying it. */
                 if (size == -1 || (size_t)size > maximum - used - n - 2)
                         continue;
@@ -490,7 +530,7 @@ static size_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *to
                 to[used + n + 1] = (uint8_t)size;
                 used += n + 2 + (size_t)size;
         }
-        return used;
+        return (ssize_t)used;
 }
 
 int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
@@ -512,7 +552,12 @@ int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
         uint8_t *extra = malloc(ITEM_EXTRA_MAX);
         if (!extra)
                 return -ENOMEM;
-        *ret_size = encode_xattrs(fd, name, count, extra);
+        n = encode_xattrs(fd, name, count, extra);
+        if (n < 0) {
+                free(extra);
+                return (int)n;
+        }
+        *ret_size = (size_t)n;
         uint8_t *less = *ret_size > 0 ? realloc(extra, *ret_size) : NULL;
         *ret_extra = less ? less : extra;
         return 0;

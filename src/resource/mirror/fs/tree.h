@@ -132,8 +132,17 @@ struct tree_xattr {
  * if no complete attribute is left. */
 bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct tree_xattr *ret);
 
-/* Flushes the whole file system of the mirrored directory to disk. Returns 0 or a negative errno. */
+/* Flushes the whole file system of the mirrored directory to disk. Returns 0 or a negative errno. After a
+ * failure, every call in this process fails until the files have been verified (mirror rule M43). */
 int tree_sync_file_system(const struct mirror_tree *t);
+struct tree_sync_failure {
+        int error;       /* a negative errno, or 0 if no verification is due */
+        uint64_t count;  /* the number of failures so far */
+        int64_t good_ns; /* files with an earlier ctime are on disk */
+};
+struct tree_sync_failure tree_get_sync_failure(void);
+/* Records that the files have been verified after `count` failures. */
+void tree_clear_sync_failure(uint64_t count);
 
 /* The sorted names in a directory, without those that tree_is_reserved_path() excludes. */
 struct dir_listing {

@@ -296,6 +296,8 @@ enum checker_result checker_verify_file(struct checker *c, const char *dir, cons
 #define RATE_LIMIT_BURST_US 100000
 #define SUSPECT_FILES_MAX   16
 #define FETCH_COUNTER_SLOTS 256
+#define TIMESTAMP_MARGIN_NS 60000000000LL /* a write sets the ctime when it begins */
+#define SYNC_PROBLEM_CODE   "mirror-sync-failed"
 
 static struct {
         const struct mirror *m;
@@ -603,11 +605,48 @@ static void recheck_and_repair(struct auto_repair_state *a)
         a->review_at = mirror_now_ms() + RECHECK_INTERVAL_MS;
 }
 
+void scrub_verify_unsynced_files(struct checker *c)
+{
+        struct tree_sync_failure failure = tree_get_sync_failure();
+        struct checker_cursor next = {0};
+        struct damaged_file d;
+        struct manifest_row r;
+        int found = syncfs(c->tree.root);
+
+        c->auto_repair = true;
+        c->read_error = 0;
+        while (found >= 0 && !c->stopped && !c->read_error && (found = checker_next_file(c, &next, &r)) > 0) {
+                if (r.ctime >= failure.good_ns - TIMESTAMP_MARGIN_NS)
+                        (void)checker_verify_file(c, next.dir, &r, &d);
+                manifest_row_destroy(&r);
+        }
+        if (found == 0)
+                tree_clear_sync_failure(failure.count);
+}
+
+static void handle_sync_failure(void)
+{
+        int error = tree_get_sync_failure().error;
+        struct scrub_worker w;
+
+        if (!error) {
+                mirror_problem_clear(SYNC_PROBLEM_CODE);
+                return;
+        }
+        mirror_problem_set(SYNC_PROBLEM_CODE, "cannot flush %s to disk: %s", scrub.directory,
+                           strerror(-error));
+        if (open_worker(&w, 0)) {
+                scrub_verify_unsynced_files(&w.checker);
+                checker_close(&w.checker);
+        }
+}
+
 static void *run_repair_thread(void *user)
 {
         struct auto_repair_state a = {.saved = damage_generation()};
 
         for (;; sleep(1)) {
+                handle_sync_failure();
                 verify_repeatedly_fetched_files();
                 recheck_and_repair(&a);
                 report_and_save_damage(&a, false);

@@ -88,6 +88,9 @@ void scrub_start(const struct mirror *m, const char *directory);
 /* Removes replaced and deleted files from the list of damaged files, and rechecks those that have been
  * renamed or rewritten. */
 void scrub_recheck_damaged_files(struct checker *c);
+/* If the file system can be flushed again, verifies the files that were written since the last successful flush,
+ * and clears the failure (mirror rule M43). */
+void scrub_verify_unsynced_files(struct checker *c);
 /* Returns the time at which the latest complete verification of all files ended. */
 int64_t scrub_last_completion_time(void);
 /* Records that a replica has fetched a file from the primary. A replica fetches a file again if its hash is

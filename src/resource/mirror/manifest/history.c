@@ -150,9 +150,14 @@ static void verify_unsynced_files(struct mirror *m, uint64_t line)
         MANIFEST_FOR_EACH (c, manifest_find_changes(m->manifest, (struct version_stamp){line, synced})) {
                 if (c.row.item.type == ITEM_DELETED || c.row.item.type == ITEM_SKIPPED || c.row.missing)
                         continue;
-                auto_close int fd = tree_open_directory(&m->tree, c.dir);
-                if (!is_file_intact_after_reboot(&l, fd, &c.row) &&
-                    !snapshot_is_database_intact(&l, fd, &c.row) && lost++ == 0)
+                bool intact = false;
+                /* The verdict is stored, so it must not rest on one failed read. */
+                for (int attempt = 0; attempt < 2 && !intact; attempt++) {
+                        auto_close int fd = tree_open_directory(&m->tree, c.dir);
+                        intact = is_file_intact_after_reboot(&l, fd, &c.row) ||
+                                 snapshot_is_database_intact(&l, fd, &c.row);
+                }
+                if (!intact && lost++ == 0)
                         (void)item_path_join(c.dir, c.row.name, first_lost_path);
         }
         if (lost == 0) {

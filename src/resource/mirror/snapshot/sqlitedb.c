@@ -251,8 +251,8 @@ static bool has_super_journal(const struct sqlitedb *db)
 {
         uint8_t end[sizeof(journal_magic)];
 
-        return read_at(db->log_fd, end, sizeof(end), (uint64_t)db->log_file.st_size - sizeof(end)) == 1 &&
-               memcmp(end, journal_magic, sizeof(end)) == 0;
+        int got = read_at(db->log_fd, end, sizeof(end), (uint64_t)db->log_file.st_size - sizeof(end));
+        return got < 0 || (got == 1 && memcmp(end, journal_magic, sizeof(end)) == 0);
 }
 
 /* --- The database --- */
@@ -290,8 +290,10 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
         uint8_t header[WAL_HEADER_SIZE];
         struct stat st, log;
 
-        if (read_at(fd, header, sizeof(file_magic), 0) != 1)
-                return false;
+        int got = read_at(fd, header, sizeof(file_magic), 0);
+        if (got != 1)
+                return got < 0 &&
+                       got != -EISDIR; /* An unreadable file might be a database, so its log must be looked for. */
         if (memcmp(header, file_magic, sizeof(file_magic)) == 0)
                 return true;
         /* An encrypted database, or one in its first transaction, has no header, so recognize it by its
@@ -412,6 +414,8 @@ int64_t sqlitedb_mtime(const struct sqlitedb *db)
 
 /* --- Sidecar files --- */
 
+#define UNREADABLE_SIDECAR SQLITEDB_CLEARED_JOURNAL /* is neither published nor removed */
+
 /* Classifies a -journal file. Until SQLite has flushed a journal to disk, the journal's magic number and
  * record count are zero. */
 static enum sqlitedb_sidecar_type classify_journal(const uint8_t *start, size_t n)
@@ -456,7 +460,7 @@ static enum sqlitedb_sidecar_type classify_sidecar_content(int fd, size_t sideca
         ssize_t n = pread(fd, start, sizeof(start), 0);
 
         if (n <= 0)
-                return n == 0 ? SQLITEDB_SIDECAR : SQLITEDB_UNRELATED;
+                return n == 0 ? SQLITEDB_SIDECAR : UNREADABLE_SIDECAR;
         if (sidecar == SIDECAR_JOURNAL)
                 return classify_journal(start, (size_t)n);
         bool is = sidecar == SIDECAR_WAL ? n >= WAL_HEADER_SIZE && is_wal_header(start)
@@ -469,9 +473,10 @@ static enum sqlitedb_sidecar_type classify_sidecar_file(int dir, const char *nam
         struct stat st = {0};
         auto_close int fd = open_regular(dir, name, O_RDONLY, &st);
 
+        if (fd < 0 && fd != -ENOENT)
+                return UNREADABLE_SIDECAR;
         if (fd < 0)
-                return fd == -ENOENT && (!st.st_mode || S_ISREG(st.st_mode)) ? SQLITEDB_ABSENT
-                                                                             : SQLITEDB_UNRELATED;
+                return !st.st_mode || S_ISREG(st.st_mode) ? SQLITEDB_ABSENT : SQLITEDB_UNRELATED;
         return classify_sidecar_content(fd, sidecar, st.st_size);
 }
 
@@ -486,7 +491,7 @@ enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
                 return SQLITEDB_UNRELATED;
         text_format(ret_database, ITEM_NAME_SIZE, "%.*s", (int)(suffix - name), name);
         auto_close int fd = open_regular(dir, ret_database, O_RDONLY, &st);
-        bool is_database = fd >= 0 && sqlitedb_is_database(dir, ret_database, fd);
+        bool is_database = fd < 0 ? fd != -ENOENT : sqlitedb_is_database(dir, ret_database, fd);
         return is_database ? classify_sidecar_file(dir, name, (size_t)sidecar) : SQLITEDB_UNRELATED;
 }
 

@@ -45,6 +45,7 @@ static const struct problem_type *const helper_problem_types[] = {
         &problem_mirror_receiver_warning,
         &problem_mirror_manifest_damaged,
         &problem_mirror_file_busy,
+        &problem_mirror_sync_failed,
         &problem_mirror_path_skipped,
         &problem_mirror_receiver_stalled,
         &problem_mirror_mass_deletion,

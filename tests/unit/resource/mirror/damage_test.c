@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 /* --- injected events; the linker redirects the library's calls to these functions --- */
@@ -61,6 +62,24 @@ ssize_t injected_pread(int fd, void *bytes, size_t n, off_t offset)
 ssize_t injected_checked_pread(int fd, void *bytes, size_t n, off_t offset, size_t room)
 {
         return injected_pread(fd, bytes, n, offset);
+}
+
+static atomic_bool sync_fails; /* once */
+static bool attributes_fail;
+
+int injected_syncfs(int fd) __asm__("__wrap_syncfs");
+ssize_t injected_fgetxattr(int fd, const char *name, void *value, size_t size) __asm__("__wrap_fgetxattr");
+
+int injected_syncfs(int fd)
+{
+        errno = EIO;
+        return atomic_exchange(&sync_fails, false) ? -1 : (int)syscall(SYS_syncfs, fd);
+}
+
+ssize_t injected_fgetxattr(int fd, const char *name, void *value, size_t size)
+{
+        errno = EIO;
+        return attributes_fail ? -1 : syscall(SYS_fgetxattr, fd, name, value, size);
 }
 
 /* --- helpers --- */
@@ -118,6 +137,52 @@ static struct damaged_file damage_on(int node)
         manifest_row_destroy(&r);
         checker_close(&c);
         return d;
+}
+
+/* --- failed syncs and reads --- */
+
+static void no_sync_counts_after_a_failure_until_the_files_are_verified(void **state)
+{
+        struct mirror_primary *primary = &p.node[0].lead;
+        struct damaged_file d;
+        struct checker c;
+
+        sh(0, "echo new >a/new");
+        play_look(&p);
+        sync_fails = true;
+        for (int i = 0; i < 2; i++)
+                primary_flush_tree_to_disk(primary);
+        assert_true(primary->synced_version < primary->scan.version);
+        unreadable_inode = inode_on(0, "a/new");
+        open_checker(0, &c);
+        scrub_verify_unsynced_files(&c);
+        checker_close(&c);
+        assert_true(damage_get(unreadable_inode, &d) && d.automatic);
+        primary_flush_tree_to_disk(primary);
+        assert_int_equal(primary->synced_version, primary->scan.version);
+}
+
+static void an_unreadable_attribute_is_not_taken_for_absent(void **state)
+{
+        const struct mirror_tree *tree = &p.node[0].m.tree;
+        auto_free uint8_t *extra = NULL;
+        size_t size;
+
+        if (fsetxattr(tree->root, "user.a", "b", 1, 0) == -1)
+                skip();
+        attributes_fail = true;
+        int error = tree_get_xattrs(tree->root, &extra, &size);
+        attributes_fail = false;
+        assert_int_equal(error, -EIO);
+}
+
+static void the_log_of_an_unreadable_database_is_not_published(void **state)
+{
+        sh(0, "printf 'SQLite format 3\\0' >a/db; touch a/db-wal");
+        unreadable_inode = inode_on(0, "a/db");
+        look_into("a");
+        (void)play_follow(&p, 1);
+        sh(1, "test ! -e a/db-wal");
 }
 
 /* --- writes to a damaged file --- */
@@ -399,6 +464,12 @@ int main(int argc, char **argv)
 {
 #define CASE(f) cmocka_unit_test_setup_teardown(f, scene_begin, end)
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test_setup_teardown(no_sync_counts_after_a_failure_until_the_files_are_verified,
+                                                scene_begin, end),
+                cmocka_unit_test_setup_teardown(an_unreadable_attribute_is_not_taken_for_absent, scene_begin,
+                                                end),
+                cmocka_unit_test_setup_teardown(the_log_of_an_unreadable_database_is_not_published,
+                                                scene_begin, end),
                 CASE(an_append_to_a_damaged_file_keeps_the_intact_copies),
                 CASE(editing_a_damaged_file_keeps_the_intact_copies),
                 CASE(renaming_and_writing_a_damaged_file_keeps_the_intact_copies),

@@ -16,7 +16,8 @@ if sqlite.found() and zstd.found() and xxhash.found()
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120)
   endforeach
   test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', dependencies: scene,
-                                   link_args: '-Wl,--wrap=renameat2,--wrap=pread64,--wrap=__pread64_chk'), timeout: 120)
+                                   link_args: '-Wl,--wrap=renameat2,--wrap=pread64,--wrap=__pread64_chk,--wrap=syncfs,--wrap=fgetxattr'),
+       timeout: 120)
   test('mirror-sockets', executable('test-mirror-sockets', 'sockets_test.c', dependencies: [mirror, cmocka]))
   test('mirror-manifest-format', executable('test-mirror-manifest-format', 'manifest_format_test.c', dependencies: scene,
                                             c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden')), timeout: 120)
