@@ -3,11 +3,11 @@
 #include "resource/mirror/fs/private_mount.h"
 
 #include "base/cleanup.h"
+#include "resource/mirror/fs/mount_api.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 

@@ -7,6 +7,7 @@
 #include "base/system/mount_table.h"
 #include "base/system/proc.h"
 #include "base/text.h"
+#include "resource/mirror/fs/mount_api.h"
 #include "resource/mirror/scan/pattern.h"
 
 #include <dirent.h>
@@ -16,7 +17,6 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mount.h>
 #include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
