@@ -59,6 +59,7 @@ struct apply_round {
         struct round_entry *entries;           /* array of ROUND_FILES_MAX entries */
         size_t answered;                       /* the entries before this index have no outstanding request */
         size_t outstanding, outstanding_bytes; /* number and total size of the outstanding requests */
+        bool new_files_first; /* a later round has a large file, on which any change might depend */
         int error;
 };
 
@@ -256,7 +257,7 @@ static bool destroys_data(const struct queued_change *w, const struct item *old)
 static bool is_blocked(const struct apply_round *r, const struct queued_change *w)
 {
         struct applier *c = r->applier;
-        bool unknown = c->primary_incomplete || r->error || apply_is_stop_requested(c);
+        bool unknown = c->primary_incomplete || r->new_files_first || r->error || apply_is_stop_requested(c);
         auto_row struct manifest_row old = {0};
 
         /* The first test, with an entry of unlimited age, saves most lookups. */
@@ -574,7 +575,8 @@ static void stage_entry(struct apply_round *r, struct round_entry *p)
 {
         struct applier *c = r->applier;
 
-        if ((p->change.item.type == ITEM_SYMLINK && symlink_order_must_wait(c, &p->change)) ||
+        if ((p->change.item.type == ITEM_SYMLINK &&
+             (r->new_files_first || symlink_order_must_wait(c, &p->change))) ||
             is_blocked(r, &p->change)) {
                 record_result(c, &p->change, RESULT_BLOCKED);
                 return;
@@ -722,11 +724,14 @@ static void install_staged_files(struct apply_round *r, int round_error, uint64_
                 }
 }
 
-static int apply_files(struct apply_round *r, uint64_t published)
+static int apply_files(struct apply_round *r, uint64_t published, bool first)
 {
         struct applier *c = r->applier;
 
-        while (load_round(r, BATCH_FILES)) {
+        for (; load_round(r, BATCH_FILES); first = false) {
+                r->new_files_first |=
+                        first && change_queue_has_large_file(c->manifest, &r->entries[r->count - 1].change,
+                                                             APPLY_LARGE_FILE_BYTES);
                 stage_files(r);
                 stage_hard_links(r);
                 install_staged_files(r, prepare_for_install(r), published);
@@ -742,14 +747,16 @@ static int apply_files(struct apply_round *r, uint64_t published)
 static int apply_blocked_files(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
+        bool due = c->transfers.completed || r->new_files_first;
 
-        if (c->blocked == 0 || !c->transfers.completed)
+        r->new_files_first = false;
+        if (c->blocked == 0 || !due)
                 return 0;
         change_queue_unblock(c->manifest);
         c->unfinished -= c->blocked;
         c->blocked = 0;
         c->link_waits = false;
-        return apply_files(r, published);
+        return apply_files(r, published, false);
 }
 
 /* --- Deletions --- */
@@ -853,7 +860,7 @@ int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolve
         change_queue_begin_batch(c->manifest);
         backlog_pass_begin(BACKLOG_APPLY);
         error = error ? error : apply_directories(&r, published);
-        error = error ? error : apply_files(&r, published);
+        error = error ? error : apply_files(&r, published, true);
         error = error ? error : apply_blocked_files(&r, published);
         error = error ? error : apply_deletions(&r, published);
         if (!error && !apply_is_stop_requested(c))

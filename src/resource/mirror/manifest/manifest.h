@@ -301,6 +301,8 @@ void change_queue_remove(struct manifest *m, const char *dir, const char *name);
 void change_queue_add_implied_deletions(struct manifest *m, struct version_stamp s);
 uint64_t change_queue_count(struct manifest *m);
 uint64_t change_queue_count_bytes(struct manifest *m);
+/* Returns true if a file of at least `size` bytes, whose content this node lacks, is queued after `w`. */
+bool change_queue_has_large_file(struct manifest *m, const struct queued_change *w, uint64_t size);
 /* Returns the digest that the manifest will have after the queued changes. `digest` is its present one. */
 uint64_t change_queue_predict_digest(struct manifest *m, uint64_t digest);
 /* Returns true if the primary has explicitly sent the deletion of this name. Deletions that

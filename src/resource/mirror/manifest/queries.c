@@ -727,6 +727,15 @@ uint64_t change_queue_count_bytes(struct manifest *m)
         return EXEC(m, "SELECT total(size) FROM wanted");
 }
 
+bool change_queue_has_large_file(struct manifest *m, const struct queued_change *w, uint64_t size)
+{
+        return EXEC(
+                m,
+                "SELECT 1 FROM wanted WHERE kind = 2 AND size >= ? AND (place, dir, name) > (?, ?, ?) AND "
+                "NOT EXISTS(SELECT 1 FROM entry WHERE kind = 2 AND entry.hash = wanted.hash) LIMIT 1",
+                INT(size), INT(w->sort_key), TEXT(w->dir), TEXT(w->name));
+}
+
 uint64_t change_queue_predict_digest(struct manifest *m, uint64_t digest)
 {
         return digest ^

@@ -128,9 +128,9 @@ FILL = """import mmap, os, random, sys, time
 how, size, block = sys.argv[1], 200 << 20, os.urandom(1 << 15)
 os.chdir(sys.argv[2])
 f = os.open("film", os.O_RDWR | os.O_CREAT)
-os.posix_fallocate(f, 0, size) if "fallocate" in how else os.ftruncate(f, size)
+os.posix_fallocate(f, 0, size) if "fallocate" in how else os.ftruncate(f, 1 if "append" in how else size)
 time.sleep(5 * ("late" in how))
-offsets, mapped = list(range(0, size, len(block))), mmap.mmap(f, size)
+offsets, mapped = list(range(0, size, len(block))), mmap.mmap(f, 0)
 if "random" in how:
     random.shuffle(offsets)
 for count, at in enumerate(offsets):
@@ -147,9 +147,9 @@ for count, at in enumerate(offsets):
 """
 
 
-@pytest.mark.parametrize("how", ["ftruncate", "fallocate-random-late", "ftruncate-mmap", "fallocate-mmap-random"])
-def test_a_file_whose_size_is_set_first_does_not_prevent_a_failover(cluster, how):
-    s = Site(cluster)
+@pytest.mark.parametrize("how", ["append-limited", "ftruncate", "fallocate-random-late-limited", "ftruncate-mmap", "fallocate-mmap-random"])
+def test_an_unfinished_file_does_not_prevent_a_failover(cluster, how):
+    s = Site(cluster, settings="rate = 300K" if "limited" in how else "")
     s.wait_replicated("alpha", time.monotonic())
     writer = s.c.machine("alpha").start("fill", "python3", "-c", FILL, how, WWW)
     wait_for(lambda: "block 2600" in writer.output(), PATIENCE, writer.output)

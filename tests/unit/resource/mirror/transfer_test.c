@@ -228,6 +228,13 @@ static void a_file_that_is_newer_than_the_large_one_can_change(void **state)
         finish();
 }
 
+static void a_change_waits_for_a_large_file_at_the_end_of_a_long_batch(void **state)
+{
+        change(FILM "; echo film >a/x; sleep 0.02; touch $(seq 1100); sleep 0.02; chmod 600 a/film");
+        sh(1, "grep -q one a/x; test -e 1100");
+        finish();
+}
+
 static void two_replaced_files_do_not_wait_for_each_other(void **state)
 {
         change("echo old | tee 1 >2");
@@ -393,6 +400,7 @@ int main(int argc, char **argv)
                 TEST(a_failover_keeps_the_file_and_the_files_that_it_replaces),
                 TEST(changes_to_existing_files_wait_and_count_as_lag),
                 TEST(a_file_that_is_newer_than_the_large_one_can_change),
+                TEST(a_change_waits_for_a_large_file_at_the_end_of_a_long_batch),
                 TEST(two_replaced_files_do_not_wait_for_each_other),
                 TEST(a_change_passes_an_upload_that_is_written_afterwards),
                 TEST(old_data_stays_until_a_restarted_primary_has_scanned_all_files),
