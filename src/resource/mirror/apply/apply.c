@@ -743,11 +743,11 @@ static int apply_files(struct apply_round *r, uint64_t published, bool first)
         return r->error;
 }
 
-/* Retries the blocked changes as soon as a large file is complete, because the next batch may have another one. */
+/* Retries the blocked changes within the batch, because the next one may bring another large file. */
 static int apply_blocked_files(struct apply_round *r, uint64_t published)
 {
         struct applier *c = r->applier;
-        bool due = c->transfers.completed || r->new_files_first;
+        bool due = c->transfers.may_unblock || r->new_files_first;
 
         r->new_files_first = false;
         if (c->blocked == 0 || !due)

@@ -186,7 +186,10 @@ int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64
                 t->failures = FAILURES_MAX;
         }
         t->running_batch = !error && t->end < w->item.size ? all->batch : 0;
-        all->completed |= !error && !t->running_batch;
+        bool grows = t->written_ns && all->grown_ns > t->written_ns;
+        if (!error && grows)
+                t->written_ns = all->grown_ns;
+        all->may_unblock |= !error && (grows || !t->running_batch);
         return t->running_batch ? -EINPROGRESS : error;
 }
 
@@ -241,7 +244,7 @@ void transfer_begin_batch(struct transfers *all, uint64_t received_version)
         for (struct transfer *t = all->slot; t < all->slot + TRANSFERS_MAX; t++)
                 if (!t->known_version || !received_version)
                         t->known_version = received_version;
-        all->completed = false;
+        all->may_unblock = false;
         all->batch++;
         all->received_version = received_version;
         all->unfinished = all->waiting = 0;

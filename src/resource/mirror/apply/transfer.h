@@ -35,7 +35,8 @@ struct transfers {
         uint64_t batch, received_version;
         /* the queued files that this batch has left for the next one, and the files that found no free slot */
         uint32_t unfinished, waiting;
-        bool completed; /* this batch has fetched the last slice of a file */
+        bool may_unblock; /* in this batch, a file was completed or turned out to be still growing */
+        int64_t grown_ns; /* from the end of the last slice; see proto_send_slice_end() */
         struct transfer slot[TRANSFERS_MAX];
 };
 

@@ -386,13 +386,24 @@ void proto_send_progress(struct channel *w, const char *text)
         channel_end_message(w);
 }
 
-void proto_send_slice_end(struct channel *w, uint64_t end)
+void proto_send_slice_end(struct channel *w, uint64_t end, int64_t grown_ns)
 {
-        struct writer *to = channel_begin_message(w, PROTO_FILE_END, 16);
+        struct writer *to = channel_begin_message(w, PROTO_FILE_END, 17);
 
         writer_put_u8(to, 0);
         writer_put_u64(to, end);
+        if (grown_ns)
+                writer_put_u64(to, (uint64_t)grown_ns);
         channel_end_message(w);
+}
+
+bool proto_decode_file_end(struct reader *r, uint64_t *ret_end, int64_t *ret_grown_ns)
+{
+        bool complete = reader_get_u8(r) == 0;
+
+        *ret_end = reader_remaining(r) ? reader_get_u64(r) : 0;
+        *ret_grown_ns = reader_remaining(r) ? (int64_t)reader_get_u64(r) : 0;
+        return complete;
 }
 
 void proto_send_file_end(struct channel *w, bool whole)

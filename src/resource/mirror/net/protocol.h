@@ -170,7 +170,10 @@ void proto_send_file_data(struct channel *w, uint64_t offset, const void *bytes,
 void proto_send_bytes(struct channel *w, enum proto_tag tag, const void *bytes, size_t n);
 void proto_send_root_attributes(struct channel *w, const struct item *is);
 void proto_send_file_end(struct channel *w, bool whole);
-void proto_send_slice_end(struct channel *w, uint64_t end);
+/* `grown_ns` is the time of the last write if the file has outgrown the requested size, or else 0. */
+void proto_send_slice_end(struct channel *w, uint64_t end, int64_t grown_ns);
+/* Returns false if the primary could not send the data. Both values are 0 unless the reply is a slice. */
+bool proto_decode_file_end(struct reader *r, uint64_t *ret_end, int64_t *ret_grown_ns);
 void proto_send_progress(struct channel *w, const char *text);
 
 /* Each of the following functions makes the reader fail if the message is invalid. */

@@ -211,6 +211,13 @@ static bool is_excluded(const struct connection *c, const struct proto_file_requ
                (!item_path_join(g->dir, g->name, path) || pattern_excludes(c->welcome.exclude, path, false));
 }
 
+static int64_t get_growth_time(int fd, uint64_t size)
+{
+        struct stat st;
+
+        return fstat(fd, &st) == 0 && (uint64_t)st.st_size > size ? item_timespec_ns(&st.st_mtim) : 0;
+}
+
 static void answer_file_request(struct connection *c, uint8_t tag, const struct proto_file_request *g)
 {
         auto_close int fd = is_excluded(c, g) ? -1 : open_file(c, g);
@@ -224,7 +231,7 @@ static void answer_file_request(struct connection *c, uint8_t tag, const struct 
         if (whole && tag != PROTO_GET_RANGE && tag != PROTO_GET_PAGES)
                 scrub_record_fetch(g->dir, g->name, g->size);
         if (whole && g->slice_ms)
-                proto_send_slice_end(c->channel, end);
+                proto_send_slice_end(c->channel, end, get_growth_time(fd, g->size));
         else
                 proto_send_file_end(c->channel, whole);
 }

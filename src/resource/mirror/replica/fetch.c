@@ -106,11 +106,10 @@ int replica_receive_file(struct mirror_replica *f, const struct queued_change *w
                 uint8_t tag;
                 if (replica_receive_message(f, &tag, &r))
                         return -ENOTCONN;
-                if (tag == PROTO_FILE_END) {
-                        bool complete = reader_get_u8(&r) == 0;
-                        f->slice_end = reader_remaining(&r) ? reader_get_u64(&r) : 0;
-                        return complete ? error : -ESTALE;
-                }
+                if (tag == PROTO_FILE_END)
+                        return proto_decode_file_end(&r, &f->slice_end, &f->applier.transfers.grown_ns)
+                                       ? error
+                                       : -ESTALE;
                 if (tag != PROTO_FILE_DATA)
                         continue;
                 uint64_t offset = reader_get_u64(&r);

@@ -245,11 +245,11 @@ static void two_replaced_files_do_not_wait_for_each_other(void **state)
 
 static void a_change_passes_an_upload_that_is_written_afterwards(void **state)
 {
-        begin_upload(UPLOAD);
-        sh(0, "echo new >a/x; rm b/y");
+        sh(0, "rm b/y");
+        look_into("b"); /* The next scan publishes the deletion. */
+        writer = openat(p.node[0].m.tree.root, "a/upload", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+        sh(0, "head -c 2M /dev/urandom >>a/upload; echo new >a/x");
         look_into("a");
-        look_into("b");
-        look_into("b");
         turn();
         sh(1, "grep -q one a/x");
         sh(0, "echo more >>a/upload");
@@ -293,6 +293,9 @@ static void the_fields_for_the_order_keep_their_format(void **state)
         reader_init(&r, end, sizeof(end) - 1);
         proto_decode_changes_end(&r, &e);
         assert_true(!r.failed && e.version == 7 && !e.abridged && e.incomplete);
+        reader_init(&r, "\0\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4", 17);
+        assert_true(proto_decode_file_end(&r, &u.file.offset, &u.written_ns) && u.file.offset == 3 &&
+                    u.written_ns == 4);
 }
 
 static void a_link_and_the_deletions_wait_for_the_target(void **state)

@@ -217,7 +217,7 @@ static void the_messages_for_slices_keep_their_format(void **state)
         expect_ending(3, "\0\1x\0\0\0\5", 7);
         proto_send_progress(sender, "70%");
         expect_ending(23, "\00370%", 4);
-        proto_send_slice_end(sender, 0x102);
+        proto_send_slice_end(sender, 0x102, 0);
         expect_ending(12, "\0\0\0\0\0\0\0\1\2", 9);
 }
 
