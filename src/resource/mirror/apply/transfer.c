@@ -340,10 +340,12 @@ bool transfer_is_announced(struct applier *c, const struct queued_change *w)
 
 /* A program completes a file before it refers to that file. A change therefore does not depend on a new file that
  * was written afterwards. A deletion has no time, and waits in any case. */
-static bool may_depend_on(const struct transfer *t, const struct queued_change *w)
+static bool may_depend_on(const struct transfers *all, const struct transfer *t,
+                          const struct queued_change *w)
 {
         if (w->item.type == ITEM_DELETED)
-                return t->queued_batch || w->stamp.version > t->since_version;
+                return t->queued_batch == all->batch ||
+                       (t->announced_batch == all->batch && w->stamp.version > t->since_version);
         return !t->written_ns || w->sort_key >= t->written_ns;
 }
 
@@ -358,7 +360,7 @@ bool transfer_blocks_change(struct applier *c, const struct queued_change *w, co
         for (const struct transfer *t = all->slot; t < all->slot + TRANSFERS_MAX; t++)
                 if (t != own && is_incomplete(all, t) &&
                     (t->failures < FAILURES_MAX || t->announced_batch == all->batch) &&
-                    (!t->known_version || created <= t->known_version) && may_depend_on(t, w))
+                    (!t->known_version || created <= t->known_version) && may_depend_on(all, t, w))
                         return true;
         return all->waiting > 0;
 }

@@ -98,7 +98,7 @@ def test_a_failover_during_an_upload_lacks_only_that_file(cluster):
 
 def test_a_failover_after_git_gc_keeps_the_commits(cluster):
     s = Site(cluster, settings="rate = 100M")
-    s.sh("alpha", "git init -q; head -c 20M /dev/urandom >f; git add f; rm f; git -c user.name=a -c user.email=a@example.org commit -qm old")
+    s.sh("alpha", "git init -q; head -c 20M /dev/urandom >f; git add f; rm f; git -c user.name=a -c user.email=a commit -qm old")
     s.wait_alike("alpha")
     s.c.reconfigure(s.c.text.replace("100M", "100K"))
     for name in s.names:

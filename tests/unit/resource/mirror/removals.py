@@ -57,8 +57,8 @@ REMOVALS = [
      "scenarios written_through_an_old_mapping"),
     ("M5", "a replica fetches files before it creates their directories", "apply/apply.c",
      "        error = error ? error : apply_directories(&r, published);\n"
-     "        error = error ? error : apply_files(&r, published);\n",
-     "        error = error ? error : apply_files(&r, published);\n"
+     "        error = error ? error : apply_files(&r, published, true);\n",
+     "        error = error ? error : apply_files(&r, published, true);\n"
      "        error = error ? error : apply_directories(&r, published);\n",
      "copies a_new_directory_comes_with_its_files"),
     ("M5", "names with the same inode are treated as one file without further checks", "scan/name_history.c",
