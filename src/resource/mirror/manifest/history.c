@@ -25,6 +25,7 @@
  *   shared       The newest version that a replica may have received.
  *   damaged      The timeline from which a power failure has lost such versions.
  *   unpublished  1 while changes have been unpublished for several seconds.
+ *   incomplete   1 while only a full scan can find some earlier changes (mirror rule M15).
  *   boot, epoch  The machine's boot ID and the group's epoch when the timeline began.
  *   opened       The newest timeline that this node began; 0 once it has replicated another.
  *   rebuilt      1 while history_is_manifest_rebuilt() is true.

@@ -12,6 +12,12 @@
 /* ms for which the other replicas may delay a switchover whose target has all changes */
 #define OTHER_REPLICAS_GRACE_MS 1000
 
+/* Returns true if the replicas keep their old files until a full scan has ended (mirror rule M15). */
+static bool is_incomplete(const struct mirror *m)
+{
+        return manifest_get_number(m->manifest, "incomplete");
+}
+
 /* Scans until all changes that were made before the call have been announced to the replicas, or until a
  * limit is reached. Returns true if all have been announced. File events do not report all changes, so a
  * switchover begins with a scan of the whole tree. A restart or a failover does not wait for that scan. */
@@ -27,13 +33,14 @@ static bool publish_final_changes(struct mirror_primary *l)
                         busy_files_end_cooldowns(m->busy_files);
                         l->next_busy_scan_ms = 0;
                 }
-                if ((i == 0 && switchover) || !m->file_events || l->next_full_scan_ms == 0)
+                if ((i == 0 && switchover) || !m->file_events || l->next_full_scan_ms == 0 ||
+                    is_incomplete(m))
                         primary_scan_full(l);
                 bool any = primary_scan_and_publish(l);
                 if (primary_end_timeline_if_needed(l) && primary_begin_timeline(l) != 0)
                         return false;
                 l->scan.has_waiters = true;
-                bool idle = !any && !path_set_has_entries(&l->scan.rescan_paths) &&
+                bool idle = !any && !is_incomplete(m) && !path_set_has_entries(&l->scan.rescan_paths) &&
                             l->resolved_version == l->scan.version;
                 if (idle || l->read_error[0] ||
                     mirror_now_ms() - began >

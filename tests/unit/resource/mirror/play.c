@@ -198,10 +198,12 @@ void play_look(struct play *p)
         for (int i = 0; i < 200; i++) {
                 usleep(rest);
                 uint64_t before = l->scan.version;
-                bool whole = l->mirror->file_events && mirror_now_ms() < l->next_full_scan_ms
+                bool whole = l->mirror->file_events && mirror_now_ms() < l->next_full_scan_ms &&
+                                             !manifest_get_number(l->mirror->manifest, "incomplete")
                                      ? true
                                      : primary_scan_full(l);
                 primary_scan_and_publish(l);
+                whole &= !manifest_get_number(l->mirror->manifest, "incomplete");
                 if (primary_end_timeline_if_needed(l) && primary_begin_timeline(l) != 0)
                         fail("another timeline", EIO);
                 if (whole && l->next_full_scan_ms != 0 && l->scan.version == before &&
