@@ -120,7 +120,8 @@ static bool allow_account_changes(struct mysqld_engine *y)
         return true;
 }
 
-/* `old` is the account as it exists, or NULL. An account that may acknowledge commits keeps its lock state. */
+/* `old` is the account as it exists, or NULL. An account that may acknowledge commits keeps its lock state. The
+ * account is unlocked last, because a session keeps the global privileges with which it has logged in. */
 static bool create_account(struct maria_engine *m, const struct account *a, MYSQL_ROW old)
 {
         bool locked = text_starts_with(a->user, MARIA_SYNC_USER_PREFIX) &&
@@ -130,13 +131,14 @@ static bool create_account(struct maria_engine *m, const struct account *a, MYSQ
         return (old == NULL || execute_for_row(m, "drop user if exists", old, "")) &&
                maria_execute(
                        m,
-                       "create user '%s'@'%s' identified with caching_sha2_password by '%s' require ssl password expire never account %s",
-                       a->user, a->host, m->password, locked ? "lock" : "unlock") &&
+                       "create user '%s'@'%s' identified with caching_sha2_password by '%s' require ssl password expire never account lock",
+                       a->user, a->host, m->password) &&
                maria_execute(m, "grant %s on *.* to '%s'@'%s'", a->privileges, a->user, a->host) &&
                maria_query_string(m, seal, sizeof(seal),
                                   "select " SEAL_SQL " from mysql.user where user = '%s' and host = '%s'",
                                   compute_key_tag(m, tag), a->user, a->host) &&
-               maria_execute(m, "alter user '%s'@'%s' comment '%s'", a->user, a->host, seal);
+               maria_execute(m, "alter user '%s'@'%s' account %s comment '%s'", a->user, a->host,
+                             locked ? "lock" : "unlock", seal);
 }
 
 /* The open session keeps its privileges, but the next connection would require a restart of the server. */
