@@ -89,6 +89,7 @@ struct mirror {
         _Atomic int64_t loss_ms;    /* the setting `loss`: how far a replica may lag and still take over */
         _Atomic int64_t scanned_ms; /* when the primary's scans last made progress */
         atomic_bool wake;           /* a request waits for the primary's thread (primary/requests.h) */
+        atomic_bool blocked;        /* changes on this replica wait for a large file (mirror rule M15) */
         atomic_bool connected;      /* the primary has accepted this replica */
         /* how far the replicas had caught up when the primary stopped; valid once the primary's thread has
          * ended */

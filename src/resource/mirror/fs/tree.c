@@ -113,7 +113,8 @@ static int secure_work_area(const struct mirror_tree *t, int own)
         if (is_open_to_others(own, 077) &&
             (fchown(own, geteuid(), getegid()) == -1 || fchmod(own, 0700) == -1))
                 return -errno;
-        for (int i = 0; i < WORK_DIR_COUNT; i++) {
+        /* A restore checks the quarantine itself. */
+        for (int i = 0; i < WORK_DIR_QUARANTINE; i++) {
                 auto_close int fd = tree_open_below(own, tree_work_dir_names[i]);
                 forged |= is_open_to_others(fd, 022);
         }
@@ -238,7 +239,7 @@ bool tree_has_work_area(const struct mirror_tree *t)
 
         for (int i = 0; i < WORK_DIR_COUNT; i++)
                 if ((fstat(t->work_fd[i], &part) == 0 && part.st_nlink == 0) ||
-                    is_open_to_others(t->work_fd[i], 022))
+                    (i != WORK_DIR_QUARANTINE && is_open_to_others(t->work_fd[i], 022)))
                         return false;
         /* Another thread's tree_open() may have replaced the directories. */
         return !is_open_to_others(own, 022) && (fstat(own, &part) == -1 || stat(t->work_path, &named) == -1 ||

@@ -299,6 +299,7 @@ static int apply_received_changes(struct mirror_replica *f, const struct proto_c
         int error = apply_queued_changes(&f->applier, changes_end->version, changes_end->resolved_version);
         change_hook_end_batch(f->mirror->on_change, f->applier.applied > f->applier.unchanged);
         replica_progress_end(f);
+        atomic_store(&f->mirror->blocked, f->applier.blocked > 0);
         return error;
 }
 
@@ -485,6 +486,7 @@ void replica_role_end(struct mirror_replica *f)
         replica_disconnect_primary(f);
         (void)flush_and_report_position(f);
         f->mirror->fully_scanned &= !f->applier.needs_rescan;
+        atomic_store(&f->mirror->blocked, false);
         id_map_end(&f->id_map);
         inner_mounts_destroy(&f->scan.mounts);
         item_destroy(&f->root);

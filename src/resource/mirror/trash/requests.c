@@ -43,6 +43,15 @@ static bool await_held_files(const struct mirror_tree *tree)
         return true;
 }
 
+/* Waits briefly for the deletions that a large file delays. Returns false if they still wait. */
+static bool await_blocked_changes(const struct mirror *m)
+{
+        for (int64_t until = mirror_now_ms() + HELD_FILES_WAIT_MS; atomic_load(&m->blocked); usleep(POLL_US))
+                if (mirror_now_ms() >= until)
+                        return false;
+        return true;
+}
+
 struct list_filter {
         struct mirror_request *request;
         struct mirror_tree tree;
@@ -96,7 +105,7 @@ static bool send_dropped_file_row(void *user, const struct trash_entry *e)
 
 static int list_trash(struct list_filter *s, bool with_dropped)
 {
-        if (!await_held_files(&s->tree) && s->for_restore)
+        if (!(await_blocked_changes(s->request->mirror) && await_held_files(&s->tree)) && s->for_restore)
                 request_fail(s->request, "the node is still processing deletions; run the command again");
         auto_close int trash = trash_open(&s->tree, false);
 
