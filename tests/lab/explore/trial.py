@@ -135,6 +135,7 @@ class Trial:
             texts += [p["remedy"] for p in status["problems"] if p["code"] in OPERATOR_CODES]
             for command in re.findall(r"'haven ((?:move|files) [^']*--accept-loss[^']*|confirm-off \w+)'", " ".join(texts))[:1]:
                 self.loss_accepted |= "--accept-loss" in command
+                command = command.replace(" NODE ", " %s " % name)  # haven has left the choice to the operator.
                 if self.site.haven(*command.split(), *["--yes"] * command.startswith("confirm-off"), node=name) == 0:
                     return True
         return False
