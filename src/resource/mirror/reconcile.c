@@ -113,7 +113,15 @@ static bool try_open_tree(void)
                 close_tree();
                 return false;
         }
-        patch_recover(&m->tree); /* Services start as soon as the first status is sent (mirror rule M40). */
+        /* Services start as soon as the first status is sent (mirror rule M40). */
+        error = patch_recover(&m->tree);
+        if (error) {
+                text_format(mirror_main.error_text, sizeof(mirror_main.error_text),
+                            "cannot undo an interrupted update in %s: %s; check the disk", m->tree.path,
+                            strerror(-error));
+                close_tree();
+                return false;
+        }
         m->file_events = file_events_new(&m->tree);
         if (!m->file_events && errno == EPERM) {
                 char cause[PRIVILEGE_TEXT_SIZE];

@@ -361,13 +361,18 @@ void in_place_recover_append(const struct applier *c, const char *name)
         int64_t from = strtoll(name + sizeof(UNDO_RECORD_PREFIX), &at, 10);
         int64_t to = strtoll(at, &at, 10);
         int64_t mtime = strtoll(at, &at, 10);
-        auto_close int fd = *at == ' ' ? open_at(c->tree->work_fd[WORK_DIR_STAGING], name, O_WRONLY) : -1;
-        if (fd < 0)
+        if (*at != ' ')
                 return;
+        auto_close int fd = open_at(c->tree->work_fd[WORK_DIR_STAGING], name, O_WRONLY);
+        if (fd < 0 || fstat(fd, &st) == -1) {
+                log_error(
+                        "%s: cannot undo an interrupted append: %s; check the disk, and run 'haven mirror verify'",
+                        c->tree->path, strerror(errno));
+                return;
+        }
         /* Undo the append only if the file's size is within the range that this append could have
          * produced. */
-        if (fstat(fd, &st) == 0 && from > 0 && st.st_size > from && st.st_size <= to &&
-            !undo_append(fd, (uint64_t)from, mtime))
+        if (from > 0 && st.st_size > from && st.st_size <= to && !undo_append(fd, (uint64_t)from, mtime))
                 log_error(
                         "%s: cannot undo an interrupted append to the file with inode %llu: %s; check the disk and the end of that file",
                         c->tree->path, (unsigned long long)st.st_ino, strerror(errno));

@@ -80,7 +80,7 @@ int patch_stage(struct applier *c, const struct queued_change *w, uint64_t numbe
  * manifest. Returns 0 if the staged file is now a complete new file on disk, or else a negative errno. */
 int patch_apply(struct applier *c, const struct queued_change *w, uint64_t number,
                 struct installed_file *ret_file);
-/* Undoes a patch that a crash has interrupted. */
-void patch_recover(const struct mirror_tree *tree);
+/* Undoes a patch that a crash has interrupted. Returns 0, or a negative errno if a file might remain partly patched. */
+int patch_recover(const struct mirror_tree *tree);
 /* Waits until no file is partly patched, and blocks further patches. */
 void patch_prepare_exit(void);

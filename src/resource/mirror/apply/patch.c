@@ -295,25 +295,38 @@ static bool is_partly_patched(int patch, const struct patch_header *h, int fd, u
         return error || (!complete && (size <= le64toh(h->size[OLD]) || size <= le64toh(h->size[NEW])));
 }
 
-void patch_recover(const struct mirror_tree *tree)
+/* Returns 0 if the error means that there is nothing to undo. */
+static int unless_absent(int error)
+{
+        return error == -ENOENT || error == -ENOTDIR || error == -ELOOP || error == -EXDEV ||
+                               error == -ENODATA
+                       ? 0
+                       : error;
+}
+
+int patch_recover(const struct mirror_tree *tree)
 {
         auto_close int patch =
                 openat(tree->work_fd[WORK_DIR_STAGING], ACTIVE_PATCH_NAME, O_RDONLY | O_CLOEXEC);
         struct patch_header h;
         struct stat st;
+        int error = patch == -1 ? -errno : io_pread_all(patch, &h, sizeof(h), 0);
 
-        if (io_pread_all(patch, &h, sizeof(h), 0) < 0)
-                return;
+        if (patch == -1 || error)
+                return unless_absent(error);
         h.dir[sizeof(h.dir) - 1] = h.name[sizeof(h.name) - 1] = '\0';
-        auto_close int dir = item_path_is_valid(h.dir, h.name) ? tree_open_directory(tree, h.dir) : -1;
-        if (dir < 0 || tree_stat(tree, dir, h.name, &st) == -1 || st.st_ino != le64toh(h.inode))
-                return;
+        auto_close int dir = item_path_is_valid(h.dir, h.name) ? tree_open_directory(tree, h.dir) : -ENOENT;
+        if (dir < 0 || tree_stat(tree, dir, h.name, &st) == -1)
+                return unless_absent(dir < 0 ? dir : -errno);
+        if (st.st_ino != le64toh(h.inode))
+                return 0;
         auto_close int fd = openat(dir, h.name, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        int error = fd == -1 || fsync(fd) == -1 ? -errno : 0;
+        error = fd == -1 || fsync(fd) == -1 ? -errno : 0;
         if (!error && is_partly_patched(patch, &h, fd, (uint64_t)st.st_size))
                 error = undo_patch(patch, fd, le64toh(h.size[OLD]), (int64_t)le64toh(h.old_mtime));
         if (error)
                 log_error(
                         "%s: cannot undo the interrupted update of %s: %s; do not use this node's copy of that file",
                         tree->path, text_sanitize(h.name), strerror(-error));
+        return error;
 }

@@ -49,3 +49,15 @@ def test_a_failed_sync_is_reported_until_the_disk_works(cluster, node):
     wait_for(lambda: not reported(), PATIENCE, "the problem ends")
     s.wait_replicated("alpha", time.monotonic())
     assert s.c[node].log().count("cannot flush the files to disk") == 1
+
+
+def test_replica_waits_while_its_undo_record_is_unreadable(cluster):
+    s = Site(cluster)
+    s.wait_alike("alpha")
+    s.c["beta"].stop()
+    s.sh("beta", "ln -s /proc/1/mem /mnt/.haven/www/new/patch")  # Reading that file fails with EIO.
+    s.c["beta"].start()
+    s.wait_text("beta", "cannot undo an interrupted update")
+    s.sh("beta", "rm /mnt/.haven/www/new/patch")
+    s.sh("alpha", "echo new >file")
+    s.wait_identical("alpha")
