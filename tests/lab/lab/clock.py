@@ -66,6 +66,6 @@ def wait_for(condition, timeout, what, pause=PAUSE, exactly=False):
         unmet_at = began
         if failure:
             raise failure
-        if looked > end and looked > end + 2 * min(end - start, held_up() - before):
+        if looked > end and looked > end + min(2 * (end - start), (1 if exactly else 2) * (held_up() - before)):
             raise TimeoutError("not within %g s: %s" % (end - start, what() if callable(what) else what))
         time.sleep(pause if pause < PAUSE else max(pause, min(RESTS * (looked - began), REST_MOST)))
