@@ -314,8 +314,11 @@ static void recorded_owners_precede_a_deleted_file(void **state)
 {
         static struct mirror_settings settings = {.options.owners = MIRROR_OWNERS_NAME};
         json_t *arguments = json_pack("{s:[{s:s}]}", "entries", "id", GENERATION "/f");
-        struct mirror_request r = {
-                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .channel = sender};
+        struct mirror_request r = {.mirror = &p.node[0].m,
+                                   .settings = &settings,
+                                   .node.tree_is_open = true,
+                                   .arguments = arguments,
+                                   .channel = sender};
         char ambiguous[16];
 
         require_trusted_attributes();
@@ -342,8 +345,11 @@ static void deleted_files_keep_their_format(void **state)
         static struct mirror_settings settings;
         json_t *arguments =
                 json_pack("{s:[{s:s}, {s:s}]}", "entries", "id", GENERATION "/f", "id", GENERATION "/none");
-        struct mirror_request r = {
-                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .channel = sender};
+        struct mirror_request r = {.mirror = &p.node[0].m,
+                                   .settings = &settings,
+                                   .node.tree_is_open = true,
+                                   .arguments = arguments,
+                                   .channel = sender};
         struct restored_file file;
 
         sh(0, "mkdir -m 700 " TRASH "; cd " TRASH "; mkdir " GENERATION "; cd " GENERATION
@@ -385,8 +391,11 @@ static const char *serve_sample(const char *request, const char *rows)
         assert_non_null(serve);
         assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends), 0);
         text_copy(settings.path, sizeof(settings.path), p.node[0].path);
-        r = (struct mirror_request){
-                .settings = &settings, .node.tree_is_open = true, .arguments = arguments, .fd = ends[0]};
+        r = (struct mirror_request){.mirror = &p.node[0].m,
+                                    .settings = &settings,
+                                    .node.tree_is_open = true,
+                                    .arguments = arguments,
+                                    .fd = ends[0]};
         serve(&r);
         close(ends[0]);
         for (ssize_t n; (n = recv(ends[1], text, sizeof(text), 0)) > 0;) {
