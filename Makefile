@@ -77,7 +77,7 @@ nightly: with-tests ## Simulate random faults until Ctrl-C, then print a summary
 explore: deps-test with-tests ## Run random clusters under random faults for MINUTES, then the storms with random seeds (as root)
 	HAVEN_BUILD=$(BUILD) tests/reachable tests/lab/explore/run --minutes $(MINUTES)
 	for suite in lab guest; do HAVEN_BUILD=$(BUILD) HAVEN_SEED=random tests/$$suite/run \
-		$$(grep -rl --include='test_*.py' --exclude-dir=explore choose_seed tests/$$suite) || exit; done
+		$$(grep -rl --include='test_*.py' --exclude-dir=explore lab.seed tests/$$suite) || exit; done
 
 # Also requires libdbi-perl, libdbd-mysql-perl, libdbd-pg-perl and libnet-inet6glue-perl.
 ldirectord-record: deps-test ## Record again how Debian's ldirectord interprets the test files
