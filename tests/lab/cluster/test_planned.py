@@ -175,7 +175,7 @@ def test_failback_waits_until_the_node_has_passed_its_checks(lab, cluster, lacks
 
 @pytest.mark.parametrize("command, state", [("/bin/false", "starting"), ("/bin/sleep 0.4", "started")])
 def test_group_that_keeps_crashing_does_not_prevent_standby(cluster, command, state):
-    c = cluster(service=None, watch=False, groups=['group job {\n nodes = {alpha, beta}\n process job { command = "%s" }\n}\n' % command])
+    c = cluster(service=None, groups=['group job {\n nodes = {alpha, beta}\n process job { command = "%s" }\n}\n' % command])
     c.start(wait=False)
     for failed in ("alpha", "beta"):
         c.wait_status(lambda s: failed in s["groups"][0]["failed_on"], "the group has failed on " + failed, ["beta"])

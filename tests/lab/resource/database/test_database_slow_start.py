@@ -28,7 +28,7 @@ def assert_survives(machine, pid, seconds):
 def start(request, lab, engine, nodes):
     if databases_haven.missing(engine):
         pytest.skip(databases_haven.missing(engine))
-    c = databases_haven.make_cluster(lab, engine, nodes, watch=False)
+    c = databases_haven.make_cluster(lab, engine, nodes)
     request.node.haven_clusters = [c]
     c.start(timeout=120)
     c.wait_status(lambda s: all(copy["counts"] for copy in s["groups"][0]["copies"]), "all copies are synchronous", timeout=120)
