@@ -170,8 +170,9 @@ bool inspect_port_is_managed(uint16_t port)
 
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count)
 {
-        if (count > 0)
-                read_listeners(in);
+        if (count == 0)
+                return;
+        read_listeners(in);
         for (walk.program = programs; walk.program < programs + count; walk.program++)
                 if (walk.program->cgroup[0])
                         (void)nftw(walk.program->cgroup, assign_cgroup, 8, FTW_PHYS);
