@@ -242,7 +242,7 @@ def test_data_that_was_converted_for_a_new_release(copies):
     d.c.reconfigure(d.c.text.replace("data = " + DATA, "data = " + new))
     for name in d.names:
         d.c[name].start()
-    wait_for(lambda: "haven move db NODE --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
+    wait_for(lambda: "haven move db alpha --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
     d.c.haven("move", "db", "alpha", "--accept-loss")
     d.wait_current()
     d.wait_sql("beta", "select name from before", "alpha")
