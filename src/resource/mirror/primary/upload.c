@@ -66,10 +66,11 @@ bool upload_is_being_filled(struct scan *l, int fd, const char *dir, const char 
 {
         uint64_t size = (uint64_t)st->st_size;
         int64_t now = clock_now_ns(CLOCK_MONOTONIC);
-        struct busy_file *f = size < SLOW_FILE_BYTES || l->has_waiters || ns_since_change(st) > PAUSE_MAX_NS
-                                      ? NULL
-                                      : busy_files_add(l->busy_files, dir, name);
 
+        if (size < SLOW_FILE_BYTES || l->has_waiters || ns_since_change(st) > PAUSE_MAX_NS ||
+            (!content_seems_written(st) && !content_has_writer(fd)))
+                return false;
+        struct busy_file *f = busy_files_add(l->busy_files, dir, name);
         if (!f)
                 return false;
         struct fill_state *s = &f->fill;

@@ -636,13 +636,18 @@ enum content_result content_read_file(struct scan *l, struct scan_target *t)
 #define SETTLE_NS         20000000    /* two ticks of the slowest timestamp clock (mirror rule M4) */
 
 /* A write sets the mtime and the ctime to the same value. touch(1) sets the atime too. */
-static bool seems_unwritten(const struct manifest_row *old, const struct stat *st)
+bool content_seems_written(const struct stat *st)
 {
         int64_t mtime = item_timespec_ns(&st->st_mtim);
 
+        return mtime == item_timespec_ns(&st->st_ctim) && mtime != item_timespec_ns(&st->st_atim);
+}
+
+static bool seems_unwritten(const struct manifest_row *old, const struct stat *st)
+{
         return old->item.type == ITEM_FILE && S_ISREG(st->st_mode) && old->ctime != 0 &&
                old->inode == st->st_ino && old->item.size == (uint64_t)st->st_size &&
-               (mtime != item_timespec_ns(&st->st_ctim) || mtime == item_timespec_ns(&st->st_atim));
+               !content_seems_written(st);
 }
 
 bool reread_postpone(struct scan *l, const struct scan_target *t)

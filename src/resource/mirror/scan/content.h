@@ -27,6 +27,8 @@ int64_t content_settle_time_ns(void);
 /* Returns true if a process has the file open or mapped for writing. Returns false if that cannot be
  * determined. */
 bool content_has_writer(int fd);
+/* Returns true if the file's last change was probably a write, and not a change of its metadata. */
+bool content_seems_written(const struct stat *st);
 
 /* Adds the bytes from `from` to `to` of the file to `l->hash`. Returns 0 or a negative errno. */
 int content_hash_range(struct scan *l, int fd, uint64_t from, uint64_t to);
