@@ -501,6 +501,8 @@ static void release_removes_ipv6_entry_with_other_prefix_length(void **state)
 
         here("ip link add name x0 type veth peer name x1 && ip addr add fd09::111/48 dev x0");
         here("ip addr add fd09::111/128 dev v0 nodad && ip addr add fd09::111/128 dev lo");
+        /* The kernel announces such an address later, just before it adds the local route. */
+        here("until ip -6 route show table local dev v0 | grep -q fd09::111; do sleep 0.01; done");
         uv_run(&lab->loop, UV_RUN_NOWAIT);
         want(lab, "fd09::111/64", "v0");
         address_acquire(lab->address, false, in_s(60));
