@@ -81,6 +81,8 @@ void primary_shut_down(struct mirror_primary *l)
                 /* Keep scanning, because a file that has changed again can be fetched only in its new
                  * version. */
                 primary_scan_and_publish(l);
+                if (is_incomplete(m))
+                        primary_scan_full(l);
                 int64_t active_ms = s.successor_active_ms;
                 s = mirror_server_wait_for_replicas(m->server, version, resolved, CATCH_UP_POLL_MS);
                 if (s.successor_active_ms < active_ms)

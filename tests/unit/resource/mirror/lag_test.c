@@ -2,6 +2,7 @@
  * M22). */
 #include "scene.h"
 
+#include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -145,6 +146,26 @@ static void a_stop_names_the_position_that_a_replica_needs(void **state)
         assert_false(n->m.handover.all);
 }
 
+static void lose_events(int number)
+{
+        p.node[0].m.dirty_paths.needs_full_scan = true;
+}
+
+static void events_that_are_lost_during_a_stop_do_not_block_the_successor(void **state)
+{
+        struct node *n = &p.node[0];
+
+        play_level(&p);
+        sh(0, "echo more >>a/x");
+        mirror_server_set_successor(n->m.server, MIRROR_ANY_SUCCESSOR);
+        n->lead.serving_since_ms = mirror_now_ms(); /* The primary then waits two seconds for a successor. */
+        signal(SIGALRM, lose_events);
+        alarm(1);
+        primary_shut_down(&n->lead);
+        assert_true(is_level_since(1, 0));
+        assert_true(has(1, "more", true));
+}
+
 static void a_replica_with_events_scans_again(void **state)
 {
         struct mirror_replica *f = &p.node[1].follow;
@@ -221,6 +242,7 @@ int main(int argc, char **argv)
                 TEST(a_scan_with_a_read_error_is_repeated_soon),
                 TEST(a_replica_replicates_during_its_periodic_scan),
                 TEST(a_stop_names_the_position_that_a_replica_needs),
+                TEST(events_that_are_lost_during_a_stop_do_not_block_the_successor),
                 TEST(a_replica_with_events_scans_again),
                 TEST(a_primary_that_has_lost_a_file_is_behind),
                 TEST(a_primary_that_has_lost_nothing_is_not_behind),
