@@ -14,6 +14,8 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#define INODE_REUSE_WAIT_MS 100
+
 #define WRITE_TRACKER_SLOTS 4096
 
 struct file_events {
@@ -200,12 +202,23 @@ static bool is_cached_handle(struct file_events *w, const struct file_handle *h)
         return false;
 }
 
+/* While ext4 reuses the inode of a deleted directory, it briefly reports ENOMEM instead of ESTALE. */
+static int open_directory_handle(const struct file_events *w, struct file_handle *h)
+{
+        for (int waited_ms = 0;; waited_ms++) {
+                int fd = open_by_handle_at(w->tree->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
+                if (fd != -1 || errno != ENOMEM || waited_ms == INODE_REUSE_WAIT_MS)
+                        return fd;
+                usleep(1000);
+        }
+}
+
 static void resolve_directory_handle(struct file_events *w, struct file_handle *h, struct path_set *marks)
 {
         char path[LONG_PATH_SIZE];
 
         w->dir_in_tree = false;
-        auto_close int fd = open_by_handle_at(w->tree->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
+        auto_close int fd = open_directory_handle(w, h);
         if (fd == -1) {
                 /* If resources ran out, the event cannot be resolved and is lost, so request a full scan. */
                 marks->needs_full_scan |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
