@@ -106,7 +106,7 @@ static void explain_latest_data_unknown(const struct cluster *c, uint8_t g, char
         if (node == NODE_NONE)
                 return;
         append_formatted(text, size, "; %s, run ",
-                         away ? "only if that data is lost for good" : "after you have compared the copies");
+                         away ? "only if that data is irrecoverable" : "after you have compared the copies");
         append_accept_loss_command(c, g, node, text, size);
 }
 

@@ -55,7 +55,7 @@ int pg_conf_write_if_changed(const char *path, const char *text)
 {
         auto_free char *old = pg_conf_load_text(path);
 
-        /* A file that another user has replaced is unreadable for good. */
+        /* A file that another user has replaced stays unreadable. */
         if (old == NULL && errno != ENOENT && errno != EACCES && errno != EFBIG)
                 return -errno;
         if (old != NULL && strcmp(old, text) == 0)
