@@ -174,6 +174,7 @@ static void test_stale_replica_returns_alone(struct scenario_context *s)
         scenario_run_for(s, span_s(8));
         scenario_expect_holder(s, 0, last);
         scenario_expect_writes(s, span_ms(100));
+        uint32_t newest_term = cluster_document(world_node_cluster(s->w, last))->version.term;
         world_power_off(s->w, last);
         world_power_on(s->w, first);
         scenario_run_for(s, span_s(1));
@@ -182,6 +183,8 @@ static void test_stale_replica_returns_alone(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect(s, world_leader(s->w) == first, "the only running node is not the leader");
         scenario_expect_holder(s, 0, NODE_NONE);
+        scenario_expect(s, cluster_document(world_node_cluster(s->w, first))->version.term < newest_term,
+                        "the outdated state could prevail");
         world_power_on(s->w, last);
         scenario_run_for(s, span_s(8));
         scenario_expect_sync_set(s, 3);
@@ -205,6 +208,7 @@ static void test_stale_replica_after_shutdown(struct scenario_context *s)
                             (struct cluster_command){.type = COMMAND_CONFIRM_OFF, .id = 1, .node = 0});
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, NODE_NONE);
+        scenario_expect_sync_set(s, 0);
         world_power_on(s->w, 0);
         scenario_run_for(s, span_s(8));
         scenario_expect_sync_set(s, 3);
