@@ -164,6 +164,7 @@ struct config_group {
         char reads[NAME_SIZE];
         span lag;      /* Maximum lag of the replica used for `reads`. */
         char **notify; /* Command run on a node when its role in the group changes, or NULL. */
+        char **same;   /* Paths that must be equal on the group's nodes, or NULL. */
         size_t resource_count;
         struct config_resource *resource; /* In start order. */
         size_t check_count;

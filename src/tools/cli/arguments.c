@@ -81,6 +81,8 @@ static const struct {
                                   "replace the scripts and password files that differ on other nodes"},
         [OPTION_IF_MISSING] = {"if-missing", 0, NULL,
                                "succeed without a change if this has already been done"},
+        [OPTION_WITNESS] = {"witness", 0, NULL, "invite the machine that will be the witness"},
+        [OPTION_OPEN] = {"open", 0, "FIREWALL", "open haven's ports in nftables, ufw or firewalld"},
 };
 
 const char *arguments_option_name(enum cli_option option)

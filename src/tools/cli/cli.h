@@ -77,6 +77,8 @@ enum cli_option {
         OPTION_WAIT_UNTIL_DONE,
         OPTION_IF_MISSING,
         OPTION_REPLACE_FILES,
+        OPTION_WITNESS,
+        OPTION_OPEN,
         NUM_CLI_OPTIONS,
 };
 
@@ -182,6 +184,7 @@ bool cli_apply_config_file(const char *socket, const char *path);
  * case, `haven confirm` calls cli_confirm_apply(). */
 bool cli_apply_is_unconfirmed(const struct arguments *a);
 enum cli_status cli_confirm_apply(const struct arguments *a);
+enum cli_status command_copy(const struct command *command, const struct arguments *a);
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a);
 enum cli_status command_report(const struct command *command, const struct arguments *a);
 enum cli_status command_check(const struct command *command, const struct arguments *a);
