@@ -557,7 +557,7 @@ REMOVALS = [
     ("retry: a service that keeps crashing waits as long as one that cannot start", "V1", "src/cluster/placement/retry.c",
      "#define DOUBLINGS_AFTER_START 3", "#define DOUBLINGS_AFTER_START DOUBLINGS", "retry-last-node"),
     ("retry: the preferred node is always tried first", "V1", "src/cluster/placement/placement.c",
-     "last ? (size_t)(last - lead->node) + 1 : 0", "last ? 0 : 0", "retry-takes-turns"),
+     "last ? (int32_t)(last - lead->node) + 1 : 0", "last ? 0 : 0", "retry-takes-turns"),
     ("retry: instances are not retried", "V1", "src/cluster/groups/everywhere.c",
      "if (retry && cluster_is_retrying_group(c, g))", "if (retry && false)", "retry-everywhere"),
     ("retry: a changed definition keeps its failures", "V3", "src/cluster/placement/retry.c",

@@ -15,7 +15,7 @@ static bool is_running_on(const struct cluster *c, uint8_t g, uint8_t node)
 }
 
 /* Returns 0 for a healthy node, 1 for a degraded one, and 2 for a node that cannot run the group. */
-static int eligibility_rank(const struct cluster *c, uint8_t g, uint8_t node)
+static int instance_rank(const struct cluster *c, uint8_t g, uint8_t node)
 {
         enum eligibility p = eligibility_of_node(c, g, node);
 
@@ -29,7 +29,7 @@ static int eligibility_rank(const struct cluster *c, uint8_t g, uint8_t node)
 static bool should_keep_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        int own = eligibility_rank(c, g, c->settings->self);
+        int own = instance_rank(c, g, c->settings->self);
         bool yields = retry_is_enabled(c, g) && cluster_has_lease(c, c->now), earlier = true;
         const struct assignment *a = group_assignment(c, g);
         uint64_t failed = a && yields ? a->failed : 0;
@@ -38,7 +38,7 @@ static bool should_keep_instance(const struct cluster *c, uint8_t g)
 
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
-                int rank = eligibility_rank(c, g, node);
+                int rank = instance_rank(c, g, node);
                 if (is_self(c, node))
                         earlier = false;
                 else if ((failed >> node & 1) != own_failed && own < 2 && rank < 2 &&
@@ -60,7 +60,7 @@ static bool should_keep_instance(const struct cluster *c, uint8_t g)
 static bool should_start_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
-        int own = eligibility_rank(c, g, c->settings->self);
+        int own = instance_rank(c, g, c->settings->self);
         uint8_t taken = 0;
         bool earlier = true;
 
@@ -70,8 +70,8 @@ static bool should_start_instance(const struct cluster *c, uint8_t g)
                         earlier = false;
                 else if (peer_is_online(c, node))
                         taken += cluster_group_report(c, node, g).state != OWNERSHIP_NONE ||
-                                 eligibility_rank(c, g, node) < own ||
-                                 (earlier && eligibility_rank(c, g, node) == own);
+                                 instance_rank(c, g, node) < own ||
+                                 (earlier && instance_rank(c, g, node) == own);
         }
         return own < 2 && taken < group->policy.instances;
 }

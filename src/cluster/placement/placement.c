@@ -110,7 +110,7 @@ struct colocation_unit {
         uint8_t move_target; /* the target of `haven move`, or NODE_NONE */
         int16_t priority;
         bool in_maintenance; /* a resource of one of the groups is in maintenance */
-        enum { RANK_ELIGIBLE, RANK_DEGRADED, RANK_PARTIAL, RANK_RETRY, RANK_NOT_READY, RANK_INELIGIBLE } rank;
+        enum rank rank;      /* of the owner */
 };
 
 /* The working state of placement_compute(), which places one set of colocated groups after another. */
@@ -198,8 +198,7 @@ uint64_t placement_colocated_groups(const struct placement_query *q, uint8_t g)
                                 g);
 }
 
-/* Ranks an eligibility; lower is better. All nodes that cannot run the group at all have the same rank. */
-static int eligibility_rank(enum eligibility p)
+enum rank eligibility_rank(enum eligibility p)
 {
         switch (p) {
         case ELIGIBILITY_OK: return RANK_ELIGIBLE;
@@ -296,13 +295,13 @@ static uint64_t with_dependents(const struct cluster_settings *s, uint64_t group
 }
 
 /* A node that is out of service is no better than one with a failure record. */
-static int best_rank(const struct placement_query *q, uint64_t groups)
+static enum rank best_rank(const struct placement_query *q, uint64_t groups)
 {
         uint64_t out_of_service = placement_nodes_out_of_service(q, groups);
-        int best = RANK_INELIGIBLE;
+        enum rank best = RANK_INELIGIBLE;
 
         for (uint8_t i = 0; i < q->settings->node_count; i++) {
-                int rank = eligibility_rank(placement_eligibility_for_groups(q, groups, i));
+                enum rank rank = eligibility_rank(placement_eligibility_for_groups(q, groups, i));
                 if (out_of_service & BIT(i) && rank < RANK_RETRY)
                         rank = RANK_RETRY;
                 best = rank < best ? rank : best;
@@ -347,10 +346,10 @@ static uint64_t find_failed_dependents(const struct placement_query *q, uint64_t
                 return failed;
         const struct assignment *a = find_assignment(q, find_main_group(q->settings, groups));
         uint64_t rest = groups & ~unable;
-        int best = best_rank(q, rest),
-            present = a && a->owner < q->settings->node_count
-                              ? eligibility_rank(placement_eligibility_for_groups(q, rest, a->owner))
-                              : RANK_INELIGIBLE;
+        enum rank best = best_rank(q, rest),
+                  present = a && a->owner < q->settings->node_count
+                                    ? eligibility_rank(placement_eligibility_for_groups(q, rest, a->owner))
+                                    : RANK_INELIGIBLE;
         bool waits_there = a && a->owner < q->settings->node_count && owns_all(q, groups & ~failed, a->owner);
         return best <= RANK_RETRY && (best < present || !waits_there) ? unable : failed;
 }
@@ -416,6 +415,43 @@ static void insert_in_placement_order(struct placement_context *ctx, struct colo
 
 /* --- Choosing a node --- */
 
+/* The order in which a unit prefers nodes. A unit is placed on no node of a tier after TIER_WAITING. */
+enum tier {
+        TIER_MOVE_TARGET,
+        TIER_SETTLED, /* the eligible owner, and the nodes to which the unit could fail back from there */
+        TIER_ELIGIBLE,
+        TIER_DISPLACING, /* eligible once the units that are placed later have left */
+        TIER_DEGRADED,
+        TIER_PARTIAL,
+        TIER_RETRY,
+        TIER_WAITING, /* the owner, which is not ready */
+        TIER_FULL,
+        TIER_NOT_READY,
+        TIER_INELIGIBLE,
+};
+
+static const enum placement_reason tier_reasons[] = {
+        [TIER_MOVE_TARGET] = PLACEMENT_MANUAL_MOVE,
+        [TIER_SETTLED] = PLACEMENT_FAILBACK,
+        [TIER_ELIGIBLE] = PLACEMENT_PREFERRED,
+        [TIER_DISPLACING] = PLACEMENT_DISPLACES_OTHERS,
+        [TIER_DEGRADED] = PLACEMENT_DEGRADED_NODE,
+        [TIER_PARTIAL] = PLACEMENT_PARTIAL,
+        [TIER_RETRY] = PLACEMENT_RETRY,
+        [TIER_WAITING] = PLACEMENT_NO_NODE_READY,
+        [TIER_FULL] = PLACEMENT_NO_CAPACITY,
+        [TIER_NOT_READY] = PLACEMENT_NO_NODE_READY,
+        [TIER_INELIGIBLE] = PLACEMENT_NO_ELIGIBLE_NODE,
+};
+
+/* A node's place in the order of preference. The lower tier wins, then the lower cost, and then the node that
+ * comes first in the main group's list. */
+struct node_key {
+        enum tier tier;
+        int32_t cost;
+        uint8_t node;
+};
+
 /* Returns whether the colocated groups `u` fit on the node without displacing other groups. */
 static bool fits_without_displacing(const struct placement_context *ctx, const struct colocation_unit *u,
                                     uint8_t node)
@@ -432,85 +468,21 @@ static bool fits_by_displacing(const struct placement_context *ctx, const struct
         return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node], node, NULL);
 }
 
-static bool always_fits(const struct placement_context *ctx, const struct colocation_unit *u, uint8_t node)
+/* Returns whether the unit could stay with its owner, but may return to the node if it prefers that one. */
+static bool may_fail_back(const struct placement_context *ctx, const struct colocation_unit *u, uint8_t node)
 {
-        return true;
-}
-
-typedef bool capacity_check_fn(const struct placement_context *ctx, const struct colocation_unit *u,
-                               uint8_t node);
-
-/* Returns the preference score of the i-th node in the node list of the group `lead`. Callers break ties by
- * the order of the list. */
-static int32_t preference_score(const struct placement_context *ctx, const struct cluster_group *lead,
-                                uint8_t i)
-{
-        return (int32_t)lead->preference[i] - ctx->q->penalty[lead->node[i]];
-}
-
-static uint8_t find_best_node(const struct placement_context *ctx, const struct colocation_unit *u,
-                              enum eligibility wanted, capacity_check_fn *has_capacity)
-{
-        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
-        uint8_t best = NODE_NONE;
-
-        for (uint8_t i = 0; i < lead->node_count; i++)
-                if ((best == NODE_NONE ||
-                     preference_score(ctx, lead, i) > preference_score(ctx, lead, best)) &&
-                    eligibility_rank(placement_eligibility_for_groups(ctx->q, u->groups, lead->node[i])) ==
-                            eligibility_rank(wanted) &&
-                    has_capacity(ctx, u, lead->node[i]))
-                        best = i;
-        return best == NODE_NONE ? NODE_NONE : lead->node[best];
-}
-
-/* Returns the most preferred node that ranks above the current owner, is eligible, and has been stable for
- * long enough. Returns NODE_NONE if there is none. */
-static uint8_t failback_target(const struct placement_context *ctx, const struct colocation_unit *u)
-{
-        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
-        const uint8_t *owner_entry = memchr(lead->node, u->owner, lead->node_count);
-        uint8_t own = owner_entry ? (uint8_t)(owner_entry - lead->node) : lead->node_count, best = own;
-
-        if (lead->policy.failback == FAILBACK_MANUAL || u->in_maintenance || u->failed_dependents)
-                return NODE_NONE;
-        for (uint8_t i = 0; i < lead->node_count; i++) {
-                uint8_t node = lead->node[i];
-                int32_t ahead = best == lead->node_count
-                                        ? 1
-                                        : preference_score(ctx, lead, i) - preference_score(ctx, lead, best);
-                if ((ahead > 0 || (ahead == 0 && i < best)) &&
-                    placement_eligibility_for_groups(ctx->q, u->groups, node) == ELIGIBILITY_OK &&
-                    ctx->q->stable[u->main_group] & BIT(node) && fits_without_displacing(ctx, u, node))
-                        best = i;
-        }
-        return best == own ? NODE_NONE : lead->node[best];
-}
-
-/* Returns the next node that may retry the groups, or NODE_NONE. The nodes take turns, so that a preferred
- * node that keeps failing cannot keep the groups from one that has recovered. */
-static uint8_t find_node_to_retry(const struct placement_context *s, const struct colocation_unit *u,
-                                  uint64_t excluded)
-{
-        const struct cluster_group *lead = &s->q->settings->group[u->main_group];
-        const uint8_t *last = memchr(lead->node, s->q->last_tried[u->main_group], lead->node_count);
-
-        for (size_t i = 0, first = last ? (size_t)(last - lead->node) + 1 : 0; i < lead->node_count; i++) {
-                uint8_t node = lead->node[(first + i) % lead->node_count];
-                if (!(excluded & BIT(node)) &&
-                    placement_eligibility_for_groups(s->q, u->groups, node) == ELIGIBILITY_RETRY &&
-                    fits_without_displacing(s, u, node))
-                        return node;
-        }
-        return NODE_NONE;
+        return u->rank == RANK_ELIGIBLE && u->move_target != u->owner && !u->in_maintenance &&
+               !u->failed_dependents && ctx->q->stable[u->main_group] & BIT(node) &&
+               ctx->q->settings->group[u->main_group].policy.failback != FAILBACK_MANUAL &&
+               fits_by_displacing(ctx, u, u->owner);
 }
 
 /* Returns how badly the node serves the colocated groups `u`: a degraded node is worse than any number of
  * missing addresses. */
-static unsigned partial_service_cost(const struct placement_context *ctx, const struct colocation_unit *u,
-                                     uint8_t node)
+static int32_t partial_service_cost(const struct placement_context *ctx, const struct colocation_unit *u,
+                                    uint8_t node)
 {
-        unsigned missing = 0;
+        int32_t missing = 0;
         bool degraded = false;
 
         for (uint64_t left = u->groups; left; left &= left - 1) {
@@ -522,19 +494,63 @@ static unsigned partial_service_cost(const struct placement_context *ctx, const 
         return missing + (degraded ? CLUSTER_GROUPS_MAX * PARTIAL_DEGRADED : 0);
 }
 
-/* Returns the best of the nodes that lack some interfaces, or NODE_NONE. The owner wins a tie. */
-static uint8_t find_best_partial_node(const struct placement_context *ctx, const struct colocation_unit *u)
+/* Returns how many nodes retry the group `lead` before the i-th one in its list. The nodes take turns, so that a
+ * preferred node that keeps failing cannot keep the group from one that has recovered. */
+static int32_t turns_until_retry(const struct cluster_group *lead, uint8_t last_tried, uint8_t i)
 {
-        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
-        uint8_t best = NODE_NONE;
+        const uint8_t *last = memchr(lead->node, last_tried, lead->node_count);
+        int32_t first = last ? (int32_t)(last - lead->node) + 1 : 0;
 
-        for (uint8_t i = 0; i < lead->node_count; i++) {
-                uint8_t node = lead->node[i];
-                if (placement_eligibility_for_groups(ctx->q, u->groups, node) == ELIGIBILITY_PARTIAL &&
-                    fits_without_displacing(ctx, u, node) &&
-                    (best == NODE_NONE || partial_service_cost(ctx, u, node) <
-                                                  partial_service_cost(ctx, u, best) + (node == u->owner)))
-                        best = node;
+        return (i + lead->node_count - first) % lead->node_count;
+}
+
+/* Returns the key of the i-th node in the main group's list. */
+static struct node_key make_node_key(const struct placement_context *ctx, const struct colocation_unit *u,
+                                     uint8_t i)
+{
+        const struct placement_query *q = ctx->q;
+        const struct cluster_group *lead = &q->settings->group[u->main_group];
+        uint8_t node = lead->node[i];
+        enum rank rank = eligibility_rank(placement_eligibility_for_groups(q, u->groups, node));
+        bool owns = node == u->owner, fits = rank != RANK_INELIGIBLE && fits_without_displacing(ctx, u, node);
+        struct node_key key = {TIER_INELIGIBLE, q->penalty[node] - (int32_t)lead->preference[i], node};
+
+        if (fits && !owns && node == u->move_target && placement_is_move_target(q, u->groups, node)) {
+                key.tier = TIER_MOVE_TARGET;
+        } else if (rank == RANK_ELIGIBLE && !fits && !fits_by_displacing(ctx, u, node)) {
+                key.tier = TIER_FULL;
+        } else if (rank == RANK_ELIGIBLE && (owns || (fits && may_fail_back(ctx, u, node)))) {
+                key.tier = TIER_SETTLED;
+        } else if (rank == RANK_ELIGIBLE) {
+                key.tier = fits ? TIER_ELIGIBLE : TIER_DISPLACING;
+        } else if (rank == RANK_DEGRADED && fits) {
+                key.tier = TIER_DEGRADED;
+                key.cost = degraded_provider_holder(q, u->groups) == node ? INT32_MIN
+                           : owns                                         ? INT32_MIN + 1
+                                                                          : key.cost;
+        } else if (rank == RANK_PARTIAL && fits) {
+                key.tier = TIER_PARTIAL;
+                key.cost = 2 * partial_service_cost(ctx, u, node) + !owns;
+        } else if (rank == RANK_RETRY && fits) {
+                key.tier = TIER_RETRY;
+                key.cost = turns_until_retry(lead, q->last_tried[u->main_group], i);
+        } else if (rank == RANK_NOT_READY) {
+                key.tier = owns && fits ? TIER_WAITING : TIER_NOT_READY;
+        }
+        return key;
+}
+
+/* Returns the lowest key, disregarding the nodes in the mask `excluded` and the tiers before `first`. */
+static struct node_key find_best_node(const struct placement_context *ctx, const struct colocation_unit *u,
+                                      uint64_t excluded, enum tier first)
+{
+        struct node_key best = {TIER_INELIGIBLE, INT32_MIN, NODE_NONE};
+
+        for (uint8_t i = 0; i < ctx->q->settings->group[u->main_group].node_count; i++) {
+                struct node_key key = make_node_key(ctx, u, i);
+                if (!(excluded & BIT(key.node)) && key.tier >= first &&
+                    (key.tier < best.tier || (key.tier == best.tier && key.cost < best.cost)))
+                        best = key;
         }
         return best;
 }
@@ -544,73 +560,21 @@ static struct placement make_placement(uint8_t node, enum placement_reason why)
         return (struct placement){.to = node, .reason = why};
 }
 
-static struct placement choose_stay_or_failback(const struct placement_context *ctx,
-                                                const struct colocation_unit *u)
-{
-        uint8_t node;
-
-        if (u->move_target == u->owner)
-                return make_placement(u->owner, PLACEMENT_MANUAL_MOVE);
-        node = failback_target(ctx, u);
-        return node != NODE_NONE ? make_placement(node, PLACEMENT_FAILBACK)
-                                 : make_placement(u->owner, PLACEMENT_STAYS);
-}
-
-static uint8_t find_best_degraded_node(const struct placement_context *ctx, const struct colocation_unit *u)
-{
-        uint8_t holder = degraded_provider_holder(ctx->q, u->groups);
-
-        if (holder != NODE_NONE && fits_without_displacing(ctx, u, holder))
-                return holder;
-        if (u->rank == RANK_DEGRADED && fits_without_displacing(ctx, u, u->owner))
-                return u->owner;
-        return find_best_node(ctx, u, ELIGIBILITY_DEGRADED, fits_without_displacing);
-}
-
-/* A node that is out of service gives way to one whose only defect is a failure record. */
-static struct placement choose_degraded_or_retry(const struct placement_context *ctx,
-                                                 const struct colocation_unit *u, uint8_t degraded)
-{
-        uint8_t node = placement_nodes_out_of_service(ctx->q, u->groups) & BIT(degraded)
-                               ? find_node_to_retry(ctx, u, nodes_of_any_group(ctx->q->degraded, u->groups))
-                               : NODE_NONE;
-
-        return node != NODE_NONE ? make_placement(node, PLACEMENT_RETRY)
-                                 : make_placement(degraded, PLACEMENT_DEGRADED_NODE);
-}
-
 static struct placement choose_node(const struct placement_context *ctx, const struct colocation_unit *u)
 {
-        uint8_t node;
+        struct node_key best = find_best_node(ctx, u, 0, TIER_MOVE_TARGET);
 
-        if (u->move_target != NODE_NONE && u->move_target != u->owner &&
-            placement_is_move_target(ctx->q, u->groups, u->move_target) &&
-            fits_without_displacing(ctx, u, u->move_target))
-                return make_placement(u->move_target, PLACEMENT_MANUAL_MOVE);
-        if (u->rank == RANK_ELIGIBLE && fits_by_displacing(ctx, u, u->owner))
-                return choose_stay_or_failback(ctx, u);
-        node = find_best_node(ctx, u, ELIGIBILITY_OK, fits_without_displacing);
-        if (node != NODE_NONE)
-                return make_placement(node, PLACEMENT_PREFERRED);
-        node = find_best_node(ctx, u, ELIGIBILITY_OK, fits_by_displacing);
-        if (node != NODE_NONE)
-                return make_placement(node, PLACEMENT_DISPLACES_OTHERS);
-        node = find_best_degraded_node(ctx, u);
-        if (node != NODE_NONE)
-                return choose_degraded_or_retry(ctx, u, node);
-        node = find_best_partial_node(ctx, u);
-        if (node != NODE_NONE)
-                return make_placement(node, PLACEMENT_PARTIAL);
-        node = u->groups & ctx->q->retried ? find_node_to_retry(ctx, u, 0) : NODE_NONE;
-        if (node != NODE_NONE)
-                return make_placement(node, PLACEMENT_RETRY);
-        if (u->rank == RANK_NOT_READY && fits_without_displacing(ctx, u, u->owner))
-                return make_placement(u->owner, PLACEMENT_NO_NODE_READY);
-        if (find_best_node(ctx, u, ELIGIBILITY_OK, always_fits) != NODE_NONE)
-                return make_placement(NODE_NONE, PLACEMENT_NO_CAPACITY);
-        if (find_best_node(ctx, u, ELIGIBILITY_NOT_READY, always_fits) != NODE_NONE)
-                return make_placement(NODE_NONE, PLACEMENT_NO_NODE_READY);
-        return make_placement(NODE_NONE, PLACEMENT_NO_ELIGIBLE_NODE);
+        /* A node that is out of service gives way to one whose only defect is a failure record. */
+        if (best.tier == TIER_DEGRADED &&
+            placement_nodes_out_of_service(ctx->q, u->groups) & BIT(best.node)) {
+                struct node_key retry =
+                        find_best_node(ctx, u, nodes_of_any_group(ctx->q->degraded, u->groups), TIER_RETRY);
+                best = retry.tier == TIER_RETRY ? retry : best;
+        }
+        if (best.tier == TIER_SETTLED && best.node == u->owner)
+                return make_placement(u->owner,
+                                      u->move_target == u->owner ? PLACEMENT_MANUAL_MOVE : PLACEMENT_STAYS);
+        return make_placement(best.tier <= TIER_WAITING ? best.node : NODE_NONE, tier_reasons[best.tier]);
 }
 
 /* Places each group that was left out of the unit on `node`, where the rest of the unit runs, if that node may
@@ -659,23 +623,6 @@ static void place_colocated_groups(struct placement_context *ctx, const struct c
         place_failed_dependents(ctx, u, p.to == u->owner ? p.to : NODE_NONE, ret);
 }
 
-/* Returns another node on which the placed groups `u` are eligible and fit, preferably their owner. */
-static uint8_t find_other_node(const struct placement_context *ctx, const struct colocation_unit *u,
-                               uint8_t node)
-{
-        const struct cluster_group *lead = &ctx->q->settings->group[u->main_group];
-        uint8_t found = NODE_NONE;
-
-        for (uint8_t i = 0; i < lead->node_count; i++) {
-                uint8_t other = lead->node[i];
-                if (other != node && (found == NODE_NONE || other == u->owner) &&
-                    placement_eligibility_for_groups(ctx->q, u->groups, other) == ELIGIBILITY_OK &&
-                    fits_without_displacing(ctx, u, other))
-                        found = other;
-        }
-        return found;
-}
-
 static void change_placement(struct placement_context *ctx, const struct colocation_unit *u, uint8_t node,
                              enum placement_reason why, struct placement *ret)
 {
@@ -705,7 +652,8 @@ static bool make_room(struct placement_context *ctx, const struct colocation_uni
                                                   NULL) ||
                     placement_eligibility_for_groups(ctx->q, u->groups, node) != wanted)
                         continue;
-                uint8_t other = find_other_node(ctx, v, node);
+                struct node_key key = find_best_node(ctx, v, BIT(node), TIER_SETTLED);
+                uint8_t other = key.tier <= TIER_ELIGIBLE ? key.node : NODE_NONE;
                 /* If the waiting owner cannot take `v` either, it lacks its network. */
                 if (other == NODE_NONE || (waiting.to != NODE_NONE && other != waiting.to))
                         continue;

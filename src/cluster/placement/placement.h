@@ -3,19 +3,17 @@
  *
  * All groups are placed together, because they share the capacity of the nodes. Groups that are linked by
  * `with` form one unit, which is placed on one node and moves as a whole. Units are placed in order of
- * priority. Among units of equal priority, those that already run on an eligible node come first, so that no
- * unit moves for another one that is not more important. Remaining ties are broken by name. A unit that fits
- * nowhere displaces units of lower priority; otherwise no unit is displaced. */
+ * priority. Among units of equal priority, those that already run on an eligible node come first. Remaining
+ * ties are broken by name. `enum tier` in placement.c is the order in which a unit prefers nodes. A unit that
+ * fits nowhere displaces units of lower priority, or else one unit that can run on another node. */
 #pragma once
 
 #include "cluster/cluster.h"
 
 #include <string.h>
 
-/* A node's eligibility for a group. Placement chooses an ELIGIBILITY_OK node, or an ELIGIBILITY_DEGRADED node
- * if there is no better one, then an ELIGIBILITY_PARTIAL node, and an ELIGIBILITY_RETRY node last. However, a
- * node that is out of service gives way to one whose only defect is a failure record (rule V1). If all nodes
- * that could run the group are ELIGIBILITY_NOT_READY, the group waits until one of them is ready. */
+/* A node's eligibility for a group. If all nodes that could run the group are ELIGIBILITY_NOT_READY, the group
+ * waits until one of them is ready. */
 enum eligibility {
         ELIGIBILITY_OK,
         ELIGIBILITY_OFFLINE,
@@ -45,6 +43,9 @@ enum eligibility {
 };
 const char *eligibility_text(enum eligibility p);
 enum reason_code eligibility_code(enum eligibility p);
+/* The classes of eligibilities; lower is better. */
+enum rank { RANK_ELIGIBLE, RANK_DEGRADED, RANK_PARTIAL, RANK_RETRY, RANK_NOT_READY, RANK_INELIGIBLE };
+enum rank eligibility_rank(enum eligibility p);
 /* Returns whether placement may assign the group to the node now. */
 bool eligibility_is_usable(enum eligibility p);
 /* Returns whether the node is not ready, or ready for only a part of the group's addresses. */
@@ -136,7 +137,7 @@ enum eligibility placement_eligibility_for_groups(const struct placement_query *
  * aside. */
 bool placement_is_move_target(const struct placement_query *q, uint64_t unit, uint8_t node);
 /* Returns whether the node's capacity and the setting `apart` allow the groups in the mask `unit` to run on
- * `node` next to the groups in `others`. If not, *ret_stranger is the group that conflicts by `apart`, or
+ * `node` next to the groups in `others`. If not, *ret_conflict is the group that conflicts by `apart`, or
  * CLUSTER_GROUPS_MAX if capacity is lacking. `ret_conflict` may be NULL. */
 bool placement_groups_fit_on_node(const struct placement_query *q, uint64_t unit, uint64_t others,
                                   uint8_t node, uint8_t *ret_conflict);

@@ -104,8 +104,8 @@ bool retry_needs_failed_instances(const struct cluster *c, uint8_t g)
                 uint8_t node = group->node[i];
                 enum eligibility p = eligibility_of_node(c, g, node);
                 if (group->policy.instances)
-                        better += (p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED) &&
-                                  !retry_has_not_recovered(c, g, node);
+                        better +=
+                                eligibility_rank(p) <= RANK_DEGRADED && !retry_has_not_recovered(c, g, node);
                 else
                         better += p == ELIGIBILITY_OK && !has_record(a, node);
         }
@@ -235,9 +235,9 @@ bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t g, bool 
                 if (is_self(c, i) || placement_nodes_out_of_service(&q, unit) & 1ULL << i)
                         continue;
                 /* An instance that is being retried proves nothing yet, and a degraded one is no better. */
-                if (group->everywhere ? p == ELIGIBILITY_OK && !has_record(group_assignment(c, g), i)
-                                      : p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED ||
-                                                (p == ELIGIBILITY_RETRY && has_passed))
+                if (group->everywhere
+                            ? p == ELIGIBILITY_OK && !has_record(group_assignment(c, g), i)
+                            : eligibility_rank(p) <= RANK_DEGRADED || (p == ELIGIBILITY_RETRY && has_passed))
                         better++;
         }
         return better < enough;
