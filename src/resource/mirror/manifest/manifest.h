@@ -215,6 +215,8 @@ bool manifest_content_get(struct manifest *m, enum content_list list,
                           const uint8_t hash[static MIRROR_HASH_SIZE], struct content_record *ret_content);
 /* Returns true if the inode has lost its name, and its content may still be in CONTENT_VANISHED. */
 bool manifest_is_inode_out_of_sight(struct manifest *m, uint64_t inode);
+/* Returns true if an entry with this inode number describes an earlier file than the one created at `born_ns`. */
+bool manifest_is_inode_reused(struct manifest *m, uint64_t inode, int64_t born_ns);
 /* Expires old records in CONTENT_UNLINKED_NAMES, the list of paths whose files may have been renamed. Called
  * when this node starts as the primary. The records from its previous time as primary are kept once more, and
  * older ones are removed. */

@@ -517,6 +517,12 @@ bool manifest_is_inode_out_of_sight(struct manifest *m, uint64_t inode)
                     INT(inode));
 }
 
+bool manifest_is_inode_reused(struct manifest *m, uint64_t inode, int64_t born_ns)
+{
+        return EXEC(m, "SELECT 1 FROM entry WHERE inode = ? AND kind = 2 AND ctime > 0 AND ctime < ?",
+                    INT(inode), INT(born_ns));
+}
+
 void manifest_expire_unlinked_names(struct manifest *m)
 {
         manifest_content_prune(m, CONTENT_UNLINKED_NAMES, 0);

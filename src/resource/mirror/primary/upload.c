@@ -54,12 +54,19 @@ static uint64_t count_empty_bytes(int fd, const struct stat *st)
         return empty;
 }
 
-static bool was_just_created(int fd)
+/* Returns 0 if the file system does not record the time of the file's creation. */
+static int64_t get_birth_time_ns(int fd)
 {
         struct statx st;
 
-        return statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &st) == 0 && st.stx_mask & STATX_BTIME &&
-               time(NULL) - st.stx_btime.tv_sec < NEW_FILE_AGE_S;
+        if (statx(fd, "", AT_EMPTY_PATH, STATX_BTIME, &st) == -1 || !(st.stx_mask & STATX_BTIME))
+                return 0;
+        return st.stx_btime.tv_sec * NS_PER_SECOND + st.stx_btime.tv_nsec;
+}
+
+static bool was_just_created(int fd)
+{
+        return time(NULL) - get_birth_time_ns(fd) / NS_PER_SECOND < NEW_FILE_AGE_S;
 }
 
 bool upload_is_being_filled(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st)
@@ -95,9 +102,18 @@ bool upload_is_being_filled(struct scan *l, int fd, const char *dir, const char 
         return now < s->until_ns;
 }
 
+/* File systems reuse an inode number at once, so a new file often has that of one that was just deleted. */
+static bool may_have_other_name(struct scan *l, int fd, const char *dir, const char *name, uint64_t inode)
+{
+        return (manifest_is_inode_out_of_sight(l->manifest, inode) ||
+                manifest_find_other_hard_link(l->manifest, inode, dir, name, (char[ITEM_PATH_SIZE]){""})) &&
+               !manifest_is_inode_reused(l->manifest, inode, get_birth_time_ns(fd));
+}
+
 /* A file that has at most doubled in size since it was published, like a log, is no upload. Neither is a file
  * that a request or a first scan is waiting for (mirror rule M8), or that may have been moved here (rule M6). */
-static bool is_upload(struct scan *l, const char *dir, const char *name, const struct stat *st, bool filling)
+static bool is_upload(struct scan *l, int fd, const char *dir, const char *name, const struct stat *st,
+                      bool filling)
 {
         uint64_t size = (uint64_t)st->st_size;
         size_t count = 0;
@@ -112,8 +128,7 @@ static bool is_upload(struct scan *l, const char *dir, const char *name, const s
                         return true;
                 count += f->pending == PENDING_UPLOAD;
         }
-        return count < TRANSFERS_MAX && !manifest_is_inode_out_of_sight(l->manifest, st->st_ino) &&
-               !manifest_find_other_hard_link(l->manifest, st->st_ino, dir, name, (char[ITEM_PATH_SIZE]){""});
+        return count < TRANSFERS_MAX && !may_have_other_name(l, fd, dir, name, st->st_ino);
 }
 
 /* Continues to hash a file that has not changed since `u->ctime`. Returns false after a read error. */
@@ -145,7 +160,7 @@ bool upload_read_file(struct scan *l, int fd, const char *dir, const char *name,
         struct stat after;
 
         if ((!has_writer && size < SLOW_FILE_BYTES) || (has_writer && ns_since_change(st) > PAUSE_MAX_NS) ||
-            !is_upload(l, dir, name, st, filling))
+            !is_upload(l, fd, dir, name, st, filling))
                 return false;
         struct busy_file *f = busy_files_add(l->busy_files, dir, name);
         if (!f)

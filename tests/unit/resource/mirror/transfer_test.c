@@ -258,6 +258,32 @@ static void a_change_passes_an_upload_that_is_written_afterwards(void **state)
         end_upload("true");
 }
 
+/* The new file gets the inode number of the deleted one, if the file system reuses numbers. */
+static void upload_after_deletion(bool deletion_is_known)
+{
+        sh(0, "stat -c %i b/y >../inode; rm b/y");
+        if (deletion_is_known)
+                look_into("b");
+        sh(0,
+           "touch $(seq -f a/spare%g 50); find a -inum $(cat ../inode) -exec mv {} a/upload ';'; rm a/spare*");
+        writer = openat(p.node[0].m.tree.root, "a/upload", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+        sh(0, "head -c 2M /dev/urandom >>a/upload; echo new >a/x");
+        look_into("a");
+        turn();
+        sh(1, "grep -q one a/x");
+        end_upload("true");
+}
+
+static void a_change_waits_for_an_upload_with_the_inode_of_a_missing_file(void **state)
+{
+        upload_after_deletion(true);
+}
+
+static void a_change_waits_for_an_upload_with_the_inode_of_a_listed_file(void **state)
+{
+        upload_after_deletion(false);
+}
+
 static void old_data_stays_until_a_restarted_primary_has_scanned_all_files(void **state)
 {
         use_file_events();
@@ -406,6 +432,8 @@ int main(int argc, char **argv)
                 TEST(a_change_waits_for_a_large_file_at_the_end_of_a_long_batch),
                 TEST(two_replaced_files_do_not_wait_for_each_other),
                 TEST(a_change_passes_an_upload_that_is_written_afterwards),
+                TEST(a_change_waits_for_an_upload_with_the_inode_of_a_missing_file),
+                TEST(a_change_waits_for_an_upload_with_the_inode_of_a_listed_file),
                 TEST(old_data_stays_until_a_restarted_primary_has_scanned_all_files),
                 cmocka_unit_test(the_fields_for_the_order_keep_their_format),
                 TEST(a_link_and_the_deletions_wait_for_the_target),
