@@ -202,6 +202,18 @@ static uint64_t settled_provider_holder(const struct cluster *c, uint8_t g, cons
         return started ? ownership->provider_holder & 1ULL << a->owner : ownership->provider_holder;
 }
 
+/* The time that an owner gets to regain its network or to examine its data, before another group makes room. */
+#define UNREADY_OWNER_WAIT span_s(5)
+
+static bool is_briefly_unready(const struct cluster *c, uint8_t g, uint8_t owner)
+{
+        if (owner >= c->settings->node_count)
+                return false;
+        instant since = instant_max(c->facts[g][owner].flapping.changed,
+                                    is_self(c, owner) ? c->started : c->peer[owner].up_since);
+        return instant_before(c->now, instant_add(since, UNREADY_OWNER_WAIT));
+}
+
 static void add_node_conditions(const struct cluster *c, uint8_t g, uint8_t node, struct placement_query *q)
 {
         const struct group_report *report = &c->facts[g][node].report;
@@ -219,7 +231,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
 
         q->settings = c->settings;
         q->document = &c->state.document;
-        q->retried = q->unready = 0;
+        q->retried = q->unready = q->briefly_unready = 0;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 node[i] = general_eligibility(c, i);
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -230,6 +242,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                 q->stable[g] = q->degraded[g] = q->out_of_service[g] = 0;
                 q->provider_holder[g] = settled_provider_holder(c, g, a);
                 q->retried |= (uint64_t)(a && a->failed && retry_is_enabled(c, g)) << g;
+                q->briefly_unready |= (uint64_t)(a && is_briefly_unready(c, g, a->owner)) << g;
                 q->last_tried[g] = c->tracking[g].retry.last_node;
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         q->eligibility[g][i] =

@@ -120,6 +120,8 @@ struct placement_context {
         /* For each node, the groups that it currently owns and is still eligible for, but that have not been
          * placed yet. */
         uint64_t resident[CLUSTER_NODES_MAX];
+        /* For each node, the groups in its list that have failed, and have not recovered on any node. */
+        uint64_t retrying[CLUSTER_NODES_MAX];
         uint8_t unit_count;
         struct colocation_unit unit[CLUSTER_GROUPS_MAX];
 };
@@ -411,6 +413,12 @@ static void insert_in_placement_order(struct placement_context *ctx, struct colo
         ctx->unit[i] = u;
         if (u.rank == RANK_ELIGIBLE)
                 ctx->resident[u.owner] |= u.groups;
+        for (uint64_t left = u.groups & ctx->q->retried; left; left &= left - 1) {
+                uint8_t g = (uint8_t)__builtin_ctzll(left);
+                if (u.owner == NODE_NONE || find_assignment(ctx->q, g)->failed & BIT(u.owner))
+                        for (uint8_t k = 0; k < ctx->q->settings->group[g].node_count; k++)
+                                ctx->retrying[ctx->q->settings->group[g].node[k]] |= u.groups;
+        }
 }
 
 /* --- Choosing a node --- */
@@ -468,13 +476,15 @@ static bool fits_by_displacing(const struct placement_context *ctx, const struct
         return placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node], node, NULL);
 }
 
-/* Returns whether the unit could stay with its owner, but may return to the node if it prefers that one. */
+/* Returns whether the unit could stay with its owner, but may return to the node if it prefers that one. It
+ * leaves room for the groups that are being retried, or their next attempt would move it away again. */
 static bool may_fail_back(const struct placement_context *ctx, const struct colocation_unit *u, uint8_t node)
 {
         return u->rank == RANK_ELIGIBLE && u->move_target != u->owner && !u->in_maintenance &&
                !u->failed_dependents && ctx->q->stable[u->main_group] & BIT(node) &&
                ctx->q->settings->group[u->main_group].policy.failback != FAILBACK_MANUAL &&
-               fits_by_displacing(ctx, u, u->owner);
+               fits_by_displacing(ctx, u, u->owner) &&
+               placement_groups_fit_on_node(ctx->q, u->groups, ctx->retrying[node] & ~u->groups, node, NULL);
 }
 
 /* Returns how badly the node serves the colocated groups `u`: a degraded node is worse than any number of
@@ -608,63 +618,83 @@ static void place_failed_dependents(struct placement_context *ctx, const struct 
         }
 }
 
+static void change_placement(struct placement_context *ctx, const struct colocation_unit *u,
+                             struct placement p, struct placement *ret)
+{
+        if (ret[u->main_group].to != NODE_NONE)
+                ctx->placed[ret[u->main_group].to] &= ~u->groups;
+        if (p.to != NODE_NONE)
+                ctx->placed[p.to] |= u->groups;
+        p.main_group = u->main_group;
+        p.unit = u->groups;
+        for (uint64_t left = u->groups; left; left &= left - 1)
+                ret[__builtin_ctzll(left)] = p;
+}
+
 static void place_colocated_groups(struct placement_context *ctx, const struct colocation_unit *u,
                                    struct placement *ret)
 {
         if (u->rank == RANK_ELIGIBLE)
                 ctx->resident[u->owner] &= ~u->groups;
         struct placement p = choose_node(ctx, u);
-        p.main_group = u->main_group;
-        p.unit = u->groups;
-        if (p.to != NODE_NONE)
-                ctx->placed[p.to] |= u->groups;
-        for (uint64_t left = u->groups; left; left &= left - 1)
-                ret[__builtin_ctzll(left)] = p;
+        change_placement(ctx, u, p, ret);
         place_failed_dependents(ctx, u, p.to == u->owner ? p.to : NODE_NONE, ret);
 }
 
-static void change_placement(struct placement_context *ctx, const struct colocation_unit *u, uint8_t node,
-                             enum placement_reason why, struct placement *ret)
+/* --- Making room --- */
+
+static bool has_room_for_retry(const struct placement_context *ctx, const struct colocation_unit *u)
 {
-        if (ret[u->main_group].to != NODE_NONE)
-                ctx->placed[ret[u->main_group].to] &= ~u->groups;
-        if (node != NODE_NONE)
-                ctx->placed[node] |= u->groups;
-        for (uint64_t left = u->groups; left; left &= left - 1) {
-                ret[__builtin_ctzll(left)].to = node;
-                ret[__builtin_ctzll(left)].reason = why;
-        }
+        for (uint8_t i = 0; i < ctx->q->settings->node_count; i++)
+                if (placement_eligibility_for_groups(ctx->q, u->groups, i) == ELIGIBILITY_FAILED &&
+                    fits_without_displacing(ctx, u, i))
+                        return true;
+        return false;
 }
 
-/* Makes room for the groups `u`, which fit on no node that is ready, by moving one unit of the same priority that can also run
- * elsewhere. A short interruption of that unit is better than an outage of these groups. */
-static bool make_room(struct placement_context *ctx, const struct colocation_unit *u, enum eligibility wanted,
-                      struct placement *ret)
+/* Returns the least important unit that can run elsewhere, and without which the best node would have room for
+ * `u`, or NULL. Attempts that can be made on a free node interrupt no other unit. */
+static const struct colocation_unit *find_unit_in_the_way(const struct placement_context *ctx,
+                                                          const struct colocation_unit *u,
+                                                          const struct placement *ret)
 {
-        struct placement waiting = ret[u->main_group];
+        enum rank limit = has_room_for_retry(ctx, u) ? RANK_PARTIAL : RANK_RETRY;
+        const struct colocation_unit *found = NULL;
 
-        change_placement(ctx, u, NODE_NONE, waiting.reason, ret);
         for (const struct colocation_unit *v = ctx->unit; v < ctx->unit + ctx->unit_count; v++) {
                 uint8_t node = ret[v->main_group].to;
-                if (node == NODE_NONE || v->priority > u->priority || v->in_maintenance ||
-                    v->failed_dependents || v->move_target == node ||
-                    !placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node] & ~v->groups, node,
-                                                  NULL) ||
-                    placement_eligibility_for_groups(ctx->q, u->groups, node) != wanted)
+                if (node == NODE_NONE || v->in_maintenance || v->failed_dependents ||
+                    placement_nodes_out_of_service(ctx->q, u->groups) & BIT(node))
                         continue;
-                struct node_key key = find_best_node(ctx, v, BIT(node), TIER_SETTLED);
-                uint8_t other = key.tier <= TIER_ELIGIBLE ? key.node : NODE_NONE;
-                /* If the waiting owner cannot take `v` either, it lacks its network. */
-                if (other == NODE_NONE || (waiting.to != NODE_NONE && other != waiting.to))
-                        continue;
-                change_placement(ctx, v, other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM,
-                                 ret);
-                change_placement(ctx, u, node,
-                                 wanted == ELIGIBILITY_OK ? PLACEMENT_PREFERRED : PLACEMENT_RETRY, ret);
-                return true;
+                enum rank rank = eligibility_rank(placement_eligibility_for_groups(ctx->q, u->groups, node));
+                if (rank <= limit &&
+                    placement_groups_fit_on_node(ctx->q, u->groups, ctx->placed[node] & ~v->groups, node,
+                                                 NULL) &&
+                    find_best_node(ctx, v, BIT(node), TIER_SETTLED).tier <= TIER_ELIGIBLE) {
+                        found = v;
+                        limit = rank;
+                }
         }
-        change_placement(ctx, u, waiting.to, waiting.reason, ret);
-        return false;
+        return found;
+}
+
+/* Makes room for the groups `u`, which would not run, by moving one other unit. A short interruption of that unit
+ * is better than an outage of these groups. */
+static void make_room(struct placement_context *ctx, const struct colocation_unit *u, struct placement *ret)
+{
+        struct placement p = ret[u->main_group];
+
+        change_placement(ctx, u, make_placement(NODE_NONE, p.reason), ret);
+        const struct colocation_unit *v = find_unit_in_the_way(ctx, u, ret);
+        if (v) {
+                uint8_t other = find_best_node(ctx, v, BIT(ret[v->main_group].to), TIER_SETTLED).node;
+                change_placement(
+                        ctx, v,
+                        make_placement(other, other == v->owner ? PLACEMENT_STAYS : PLACEMENT_MAKES_ROOM),
+                        ret);
+                p = choose_node(ctx, u);
+        }
+        change_placement(ctx, u, p, ret);
 }
 
 /* Places a group that is suspended for maintenance on its current owner, unless that node is offline. The
@@ -694,6 +724,7 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
         s.unit_count = 0;
         memset(s.placed, 0, sizeof(s.placed));
         memset(s.resident, 0, sizeof(s.resident));
+        memset(s.retrying, 0, sizeof(s.retrying));
         for (uint8_t g = 0; g < settings->group_count; g++) {
                 ret[g] = (struct placement){.to = NODE_NONE, .main_group = g, .unit = BIT(g)};
                 if (settings->group[g].everywhere)
@@ -711,14 +742,9 @@ void placement_compute(const struct placement_query *q, struct placement ret[sta
         }
         for (uint8_t i = 0; i < s.unit_count; i++)
                 place_colocated_groups(&s, &s.unit[i], ret);
-        for (const struct colocation_unit *u = s.unit; u < s.unit + s.unit_count; u++) {
-                enum placement_reason why = ret[u->main_group].reason;
-                const struct cluster_group *lead = &settings->group[u->main_group];
-                /* A node that waits for its network soon gets it, but one that waits for data may never. */
-                bool lacks_data = why == PLACEMENT_NO_NODE_READY &&
-                                  (lead->promotable || lead->mirrors || lead->replicated);
-                if ((why == PLACEMENT_NO_CAPACITY || lacks_data) && !make_room(&s, u, ELIGIBILITY_OK, ret) &&
-                    u->groups & q->retried)
-                        (void)make_room(&s, u, ELIGIBILITY_RETRY, ret);
-        }
+        for (const struct colocation_unit *u = s.unit; u < s.unit + s.unit_count; u++)
+                if (ret[u->main_group].to == NODE_NONE ||
+                    (ret[u->main_group].reason == PLACEMENT_NO_NODE_READY &&
+                     !(u->groups & q->briefly_unready)))
+                        make_room(&s, u, ret);
 }

@@ -82,6 +82,7 @@ struct placement_query {
         uint64_t degraded[CLUSTER_GROUPS_MAX], out_of_service[CLUSTER_GROUPS_MAX];
         uint64_t retried; /* the groups that have a failure record and allow retries */
         uint64_t unready; /* the linked groups that allow retries, and for which some node is not ready */
+        uint64_t briefly_unready; /* the groups whose owner is not ready, but may be about to recover */
         uint8_t last_tried[CLUSTER_GROUPS_MAX]; /* for those groups, the node of the latest attempt */
 };
 

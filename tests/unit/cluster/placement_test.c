@@ -398,10 +398,67 @@ static void a_group_makes_room_for_one_that_can_run_nowhere_else(void **state)
         s.q.stable[0] = 1 << A;
         expect_places(&s, "BA");
         s.document.group[0].owner = A;
-        s.settings.group[0].policy.priority = 1;
-        expect_places(&s, "A-");
-        s.settings.group[0].policy.priority = 0;
         s.q.eligibility[0][B] = ELIGIBILITY_DEGRADED;
+        expect_places(&s, "A-");
+}
+
+/* Group 0 has failed over to the spare node C, and its own node is idle again. */
+static void stage_two_plus_one(struct stage *s)
+{
+        stage_init(s, 3, 2);
+        s->settings.capacity[A] = s->settings.capacity[B] = s->settings.capacity[C] = 1;
+        s->settings.group[0].policy.priority = 10;
+        s->settings.group[0].policy.failback = FAILBACK_MANUAL;
+        s->q.eligibility[0][B] = s->q.eligibility[1][A] = ELIGIBILITY_NOT_LISTED;
+        s->document.group[0].owner = C;
+        expect_places(s, "CB");
+}
+
+static void no_group_stays_down_beside_an_idle_node(void **state)
+{
+        const enum eligibility own[] = {ELIGIBILITY_OFFLINE, ELIGIBILITY_STANDBY, ELIGIBILITY_NOT_READY};
+        const enum eligibility spare[] = {ELIGIBILITY_OK, ELIGIBILITY_DEGRADED, ELIGIBILITY_PARTIAL,
+                                          ELIGIBILITY_RETRY};
+        struct stage s;
+
+        for (int i = 0; i < 3 * 4 * 2; i++) {
+                stage_two_plus_one(&s);
+                s.q.eligibility[1][B] = (uint8_t)own[i % 3];
+                s.q.eligibility[1][C] = (uint8_t)spare[i / 3 % 4];
+                s.document.group[0].move_target = i / 12 ? C : NODE_NONE;
+                expect_places(&s, "AC");
+        }
+}
+
+static void no_group_makes_room_in_vain(void **state)
+{
+        struct stage s;
+
+        stage_two_plus_one(&s);
+        s.q.eligibility[1][B] = ELIGIBILITY_NOT_READY;
+        s.q.briefly_unready = 2;
+        expect_places(&s, "CB");
+        s.q.eligibility[1][B] = ELIGIBILITY_FAILED; /* The next attempt can be made on B. */
+        s.q.eligibility[1][C] = ELIGIBILITY_RETRY;
+        expect_places(&s, "C-");
+        s.q.eligibility[1][C] = ELIGIBILITY_DEGRADED;
+        s.q.out_of_service[1] = 1 << C;
+        expect_places(&s, "C-");
+}
+
+static void failback_leaves_room_for_a_retry(void **state)
+{
+        struct stage s;
+
+        stage_init(&s, 2, 2);
+        s.settings.capacity[A] = s.settings.capacity[B] = 1;
+        s.document.group[0].owner = B;
+        s.document.group[1].failed = 1 << A;
+        s.q.retried = 2;
+        s.q.eligibility[1][A] = ELIGIBILITY_FAILED;
+        s.q.eligibility[1][B] = ELIGIBILITY_NOT_LISTED;
+        expect_places(&s, "B-");
+        s.q.retried = 0;
         expect_places(&s, "A-");
 }
 
@@ -439,8 +496,9 @@ static void colocated_groups_need_capacity_for_all(void **state)
         s.settings.capacity[B] = 1;
         s.document.group[2].owner = A;
         s.settings.group[2].policy.priority = 1;
+        s.q.eligibility[2][B] = ELIGIBILITY_NOT_LISTED;
         expect_places(&s, "--A");
-        s.settings.group[0].policy.priority = 1;
+        s.q.eligibility[2][B] = ELIGIBILITY_OK;
         expect_places(&s, "AAB");
 }
 
@@ -566,6 +624,9 @@ int main(void)
                 cmocka_unit_test(spare_node_takes_only_one_group),
                 cmocka_unit_test(lower_priority_is_displaced_only_if_necessary),
                 cmocka_unit_test(a_group_makes_room_for_one_that_can_run_nowhere_else),
+                cmocka_unit_test(no_group_stays_down_beside_an_idle_node),
+                cmocka_unit_test(no_group_makes_room_in_vain),
+                cmocka_unit_test(failback_leaves_room_for_a_retry),
                 cmocka_unit_test(colocated_groups_move_together),
                 cmocka_unit_test(colocated_groups_need_capacity_for_all),
                 cmocka_unit_test(apart_groups_never_share_a_node),
