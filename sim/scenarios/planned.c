@@ -89,6 +89,94 @@ static void test_promotion_is_finished(struct scenario_context *s)
         scenario_expect_other_holder(s, 0, BETA);
 }
 
+/* group1 never fails back, so only a move can return it to the node that it was moved to. */
+static void test_move_ends_when_group_leaves(struct scenario_context *s)
+{
+        scenario_move_group(s, 1, GAMMA);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 1, GAMMA);
+        for (int fault = 1; fault >= 0; fault--) {
+                if (s->seed % 4 == 0)
+                        scenario_issue_command(s, fault ? COMMAND_STANDBY : COMMAND_ONLINE, 0, GAMMA,
+                                               SPAN_ZERO);
+                else if (s->seed % 4 == 1)
+                        world_set_prerequisite_missing(s->w, GAMMA, 1, fault);
+                else if (s->seed % 4 == 2)
+                        world_set_degraded(s->w, GAMMA, 1, fault);
+                else if (fault)
+                        world_shut_down_node(s->w, GAMMA);
+                else
+                        world_power_on(s->w, GAMMA);
+                scenario_run_for(s, span_s(5));
+                scenario_expect_other_holder(s, 1, GAMMA);
+        }
+}
+
+static void test_move_survives_stop(struct scenario_context *s)
+{
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(2));
+        scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
+        scenario_run_for_fraction_of(s, span_s(2));
+        scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_holder(s, 0, GAMMA);
+}
+
+/* The target loses its network while the move waits for the end of maintenance. */
+static void test_stalled_move_ends(struct scenario_context *s)
+{
+        bool is_brief = s->seed % 2;
+
+        scenario_issue_command(s, COMMAND_MAINTENANCE_ON, 0, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        scenario_move_group(s, 0, GAMMA);
+        scenario_run_for(s, span_s(1));
+        world_set_prerequisite_missing(s->w, GAMMA, 0, true);
+        scenario_run_for(s, span_s(1));
+        scenario_issue_command(s, COMMAND_MAINTENANCE_OFF, 0, NODE_NONE, SPAN_ZERO);
+        scenario_run_for(s, span_s(is_brief ? 5 : 62));
+        world_set_prerequisite_missing(s->w, GAMMA, 0, false);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, is_brief ? GAMMA : ALPHA);
+}
+
+/* The other node is in standby, so that the group cannot leave the node on which its primary crashes. */
+static void test_move_ends_with_crash_of_primary(struct scenario_context *s)
+{
+        scenario_run_for(s, span_s(2));
+        scenario_move_group(s, 0, BETA);
+        scenario_run_for(s, span_s(2));
+        scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(1));
+        world_crash_database(s->w, BETA);
+        scenario_run_for(s, span_s(3));
+        scenario_expect_holder(s, 0, BETA);
+        scenario_run_for(s, span_s(30));
+        scenario_issue_command(s, COMMAND_ONLINE, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(5));
+        scenario_expect_holder(s, 0, ALPHA);
+}
+
+static void test_failed_promotion_is_not_repeated(struct scenario_context *s)
+{
+        bool is_failback = s->seed % 2;
+
+        scenario_run_for(s, span_s(2));
+        if (is_failback)
+                scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(2));
+        world_set_service_faults(s->w, is_failback ? ALPHA : BETA,
+                                 (struct service_faults){.promotion_fails = true});
+        scenario_issue_command(s, is_failback ? COMMAND_ONLINE : COMMAND_MOVE, 0, is_failback ? ALPHA : BETA,
+                               SPAN_ZERO);
+        scenario_run_for(s, span_s(5));
+        world_reset_stats(s->w);
+        scenario_run_for(s, span_s(35));
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "the failed switchover was repeated");
+        scenario_expect_holder(s, 0, is_failback ? BETA : ALPHA);
+}
+
 static void configure_arbiter(struct scenario_context *s, uint8_t node, uint8_t which)
 {
         for (int i = 0; i < 500 && !world_configure_arbiter(s->w, node, which); i++)
@@ -156,6 +244,26 @@ const struct scenario scenarios_planned[] = {
          "a promotion is finished before the group moves again",
          {.nodes = 3, .replicated = 1, .slow_databases = true},
          test_promotion_is_finished},
+        {"move-ends-when-group-leaves",
+         "an earlier move does not bring a group back to a node that it has left",
+         {.nodes = 3},
+         test_move_ends_when_group_leaves},
+        {"move-survives-stop",
+         "a group that is stopped and started stays on the node to which it was moved",
+         {.nodes = 3},
+         test_move_survives_stop},
+        {"move-stalls",
+         "a move is canceled if its target cannot take the group for a minute",
+         {.nodes = 3},
+         test_stalled_move_ends},
+        {"move-ends-with-crash",
+         "a move ends when the primary crashes at its target",
+         {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness},
+         test_move_ends_with_crash_of_primary},
+        {"move-promotion-fails",
+         "a move or a failback whose promotion has failed is not repeated",
+         {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness, .failures_persist = true},
+         test_failed_promotion_is_not_repeated},
         {"planned-arbiter-change",
          "a pair changes from a weak to a strong arbiter without an outage",
          {.nodes = 2, .arbiter = &arbiter_changing_weak},

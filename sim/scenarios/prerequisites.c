@@ -175,8 +175,8 @@ static void test_prefers_degraded_to_no_carrier(struct scenario_context *s)
         scenario_expect_holder(s, 0, other);
 }
 
-/* Tests a switchover whose target has a backlog of mirrored files. The owner serves throughout, and the group
- * moves once the target has the files. */
+/* Tests a switchover whose target has a backlog of mirrored files. The owner serves throughout. The move ends
+ * (rule V13), and succeeds if it is repeated once the target has the files. */
 static void test_target_has_mirror_backlog(struct scenario_context *s)
 {
         uint8_t owner = world_group_holder(s->w, 0), target = scenario_other_node(s, owner);
@@ -191,6 +191,9 @@ static void test_target_has_mirror_backlog(struct scenario_context *s)
         scenario_expect_max_outage(s, 0, SPAN_ZERO);
         world_set_mirror_backlog(s->w, target, 0, false);
         world_set_prerequisite_missing(s->w, target, 0, false);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, owner);
+        scenario_move_group(s, 0, target);
         scenario_run_for(s, span_s(2));
         scenario_expect_holder(s, 0, target);
 }

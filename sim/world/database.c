@@ -142,6 +142,7 @@ static void write_data_marker(struct sim_database *db)
 static bool promote_to_primary(struct world *w, struct sim_database *db)
 {
         if (epoch_compare(db->applied_epoch, db->ended_epoch) <= 0 ||
+            w->machine[db->node].faults.promotion_fails ||
             (db->applied.initial_data == INITIAL_DATA_MARKED &&
              sim_db_probe_data_state(db) != REPLICA_DATA_MARKED))
                 return false;

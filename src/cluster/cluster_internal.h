@@ -268,6 +268,8 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g);
 bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Begins a switchover of the group, which must have an owner. */
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
+/* Makes the group and its colocated groups prefer the node, as `haven move` does. NODE_NONE ends the preference. */
+void leader_set_move_target(struct cluster *c, uint8_t g, uint8_t node);
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what);
 void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Removes the node's failure record. `why` is for the log. */
@@ -303,8 +305,9 @@ void replication_update_as_leader(struct cluster *c);
 void replication_clear_sync_sets(struct cluster *c);
 /* Returns this node's value of `last_known` for the entry `next` of a version that it is about to adopt. */
 struct last_sync_set replication_last_known_set(const struct cluster *c, const struct assignment *next);
-/* Records that the primary has exited. Other nodes are then preferred, and repeated exits delay restarts. */
-void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a);
+/* Records that the primary has exited. Other nodes are then preferred, and repeated exits delay restarts.
+ * Returns false if this exit is already known. */
+bool replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a);
 bool replication_has_primary_just_exited(const struct cluster *c, uint8_t g, uint8_t node);
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a);
 enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, uint8_t node);

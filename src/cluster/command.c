@@ -73,18 +73,6 @@ static uint8_t choose_move_target(const struct cluster *c, uint8_t g, uint8_t ow
         return NODE_NONE;
 }
 
-/* Records `node` as the target of `haven move` for the group and for all groups that are colocated with
- * it. */
-static void set_move_target(struct cluster *c, uint8_t g, uint8_t node)
-{
-        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
-                uint32_t id = c->settings->group[__builtin_ctzll(unit)].id;
-                struct assignment *a = document_find_group(document_edit(c), id);
-                if (a)
-                        a->move_target = node;
-        }
-}
-
 uint8_t command_resolve_move_target(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct assignment *a = group_assignment(c, g);
@@ -102,7 +90,7 @@ static enum command_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
 
         if (to == NODE_NONE)
                 return COMMAND_ERR_NOT_POSSIBLE;
-        set_move_target(c, g, to);
+        leader_set_move_target(c, g, to);
         return COMMAND_OK;
 }
 
@@ -111,7 +99,7 @@ static enum command_error apply_accept_loss(struct cluster *c, uint8_t g, uint8_
         enum command_error error = replication_accept_data_loss(c, g, node);
 
         if (error == COMMAND_OK)
-                set_move_target(c, g, node);
+                leader_set_move_target(c, g, node);
         return error;
 }
 
@@ -134,7 +122,7 @@ static enum command_error apply_group_command(struct cluster *c, const struct cl
         case COMMAND_START: a->admin = GROUP_ENABLED; break;
         default: /* COMMAND_CLEAR */
                 a->failed = 0;
-                set_move_target(c, (uint8_t)g, NODE_NONE);
+                leader_set_move_target(c, (uint8_t)g, NODE_NONE);
                 failure_policy_unblock_group(c, (uint8_t)g);
                 a->repair = 0;
                 if (c->settings->group[g].everywhere)

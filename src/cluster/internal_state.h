@@ -178,6 +178,8 @@ struct group_bookkeeping {
         /* If no node was ready to run the group, the time at which the first node became ready.
          * INSTANT_NEVER: the group is still waiting. INSTANT_LONG_AGO: it did not have to wait. */
         instant ready_since;
+        /* Since when the target of `haven move` cannot take the group; INSTANT_LONG_AGO if it can. */
+        instant move_stalled_since;
         uint8_t refusals;
         bool blocked_logged;
         /* The epoch whose start is delayed by `ungated-wait`, because the former owner might still answer for

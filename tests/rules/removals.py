@@ -590,6 +590,13 @@ REMOVALS = [
      "return false &&", "mirror-diverged"),
     ("the vote of an arbiter counts although the file names another", 49, "src/cluster/consensus/voters.c",
      "!cluster_is_changing_arbiter(c)", "true", "planned-arbiter-partition"),
+    ("move: the preference outlasts the group's departure", "V13", GA, "node != NODE_NONE && node != a->move_target", "false",
+     "move-ends-when-group-leaves"),
+    ("move: the preference outlasts a crash of the primary", "V13", GA, "if (group_assignment(c, g)->move_target == node)", "if (false)",
+     "move-ends-with-crash"),
+    ("move: a stalled move waits forever", "V13", G, "        cancel_stalled_move(c, p);\n", "", "move-stalls"),
+    ("move: a failed promotion is not recorded", "V13", "src/cluster/groups/ownership_event.c", "t->start_failed = was_trial;", "",
+     "move-promotion-fails"),
     ("mirror: a former primary does not wait for its peer", "M33", MP, "unheard >= 0 &&", "false &&", "mirror-former-primary-waits"),
 ]
 

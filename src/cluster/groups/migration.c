@@ -359,18 +359,6 @@ static bool may_still_hold_epoch(const struct cluster *c, uint8_t g, const struc
                !peer_has_released(c, node, g, a->owner_boot, epoch);
 }
 
-/* After a failed migration, makes the group prefer the source node, as `haven move` would. A failback then
- * does not repeat the migration. The target stays eligible for a failover. */
-static void set_preferred_node_to_source(struct cluster *c, uint8_t g, uint8_t source)
-{
-        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
-                struct assignment *a =
-                        document_find_group(document_edit(c), c->settings->group[__builtin_ctzll(unit)].id);
-                if (a)
-                        a->move_target = source;
-        }
-}
-
 bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct migration m = a->migration;
@@ -385,8 +373,9 @@ bool migration_update_as_leader(struct cluster *c, uint8_t g, const struct assig
                 if (source == MIGRATION_FAILED && migration_target_is_still_owner(a, &m) &&
                     a->from == m.source) {
                         c->tracking[g].failed_migration = m.epoch;
+                        /* A failback then does not repeat the migration. The target stays eligible for a failover. */
                         if (eligibility_of_node(c, g, m.source) == ELIGIBILITY_OK)
-                                set_preferred_node_to_source(c, g, m.source);
+                                leader_set_move_target(c, g, m.source);
                 }
         }
         /* The next move waits until the target has completed this one. */

@@ -6,6 +6,7 @@
 #include "cluster/freeze/freeze.h"
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"
+#include "cluster/placement/planned.h"
 
 static void end_ownership(struct cluster *c, uint8_t g)
 {
@@ -90,22 +91,26 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
 }
 
 /* Stops the group because its primary database server has exited, or because its lock was released. The epoch
- * ends, but no failure is recorded for this node. The server needs a new assignment to become the primary
- * again (replication rule K5). */
+ * ends, and the server needs a new assignment to become the primary again (replication rule K5). Only a failed
+ * promotion in a switchover is recorded as a failure, so that no failback repeats it (rule V13). */
 static void on_epoch_ended(struct cluster *c, uint8_t g, const char *text)
 {
+        struct group_ownership *t = &c->ownership[g];
+
         if (is_lock(c, g)) {
                 ownership_stop_group(c, g, "the lock was released");
                 return;
         }
-        const char *why = c->ownership[g].state != OWNERSHIP_STARTING
-                                  ? "the primary database server has failed"
+        const char *why = t->state != OWNERSHIP_STARTING  ? "the primary database server has failed"
                           : c->settings->group[g].mirrors ? "this node did not become the primary"
                                                           : "the primary database server did not start";
         cluster_log(c, EVENT_GROUP_FAILED, CODE_PRIMARY_EXITED, group_name_at(c, g),
                     "%s (%s); a node with an up-to-date copy takes over", why, text);
+        bool was_trial = t->state == OWNERSHIP_STARTING && is_replicated(c, g) &&
+                         epoch_equal(t->handed_over, t->epoch) && planned_start_is_trial(c, g, t->source);
         ownership_stop_group(c, g, why);
-        c->ownership[g].primary_exited = true;
+        t->primary_exited = true;
+        t->start_failed = was_trial;
 }
 
 static void log_group_stopped(struct cluster *c, uint8_t g)

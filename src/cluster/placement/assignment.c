@@ -23,6 +23,32 @@ static struct assignment *edit_group_assignment(struct cluster *c, uint8_t g)
         return a;
 }
 
+void leader_set_move_target(struct cluster *c, uint8_t g, uint8_t node)
+{
+        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
+                uint32_t id = c->settings->group[__builtin_ctzll(unit)].id;
+                struct assignment *a = document_find_group(document_edit(c), id);
+                if (a)
+                        a->move_target = node;
+        }
+}
+
+/* Rule V13: a move ends when the group or the node fails at its target. */
+static void end_move_to(struct cluster *c, uint8_t g, uint8_t node)
+{
+        if (group_assignment(c, g)->move_target == node)
+                leader_set_move_target(c, g, NODE_NONE);
+}
+
+/* Rule V13: a move also ends when the group goes to another node. */
+static void set_owner(struct cluster *c, uint8_t g, struct assignment *a, uint8_t node)
+{
+        a->owner = node;
+        a->owner_boot = node == NODE_NONE ? 0 : cluster_node_boot_count(c, node);
+        if (node != NODE_NONE && node != a->move_target)
+                leader_set_move_target(c, g, NODE_NONE);
+}
+
 bool leader_can_add_unconfirmed_stop(const struct assignment *a, uint8_t node)
 {
         for (uint8_t i = 0; i < a->unconfirmed_count; i++)
@@ -72,8 +98,7 @@ void leader_assign_group(struct cluster *c, uint8_t g, uint8_t node, enum placem
         bool is_first_successor = (a->owner == NODE_NONE || freeze_owner_has_yielded(c, g, a)) &&
                                   epoch_equal(c->tracking[g].handback.successor, previous);
 
-        a->owner = node;
-        a->owner_boot = node == NODE_NONE ? 0 : cluster_node_boot_count(c, node);
+        set_owner(c, g, a, node);
         a->epoch = node == NODE_NONE ? a->epoch : leader_next_epoch(c);
         if (node != NODE_NONE && a->failed & 1ULL << node)
                 retry_on_attempt(c, g, 1ULL << node);
@@ -209,22 +234,6 @@ void leader_resolve_split_before_commit(struct cluster *c)
         }
 }
 
-/* Cancels an operator's move to `node` for the group and for the groups that are colocated with it. Called
- * when the group has failed on that node, or the node has failed. */
-static void clear_move_target(struct cluster *c, uint8_t g, uint8_t node)
-{
-        uint64_t unit = c->settings->group[g].with | 1ULL << g;
-
-        for (uint64_t left = unit; left; left &= left - 1) {
-                struct assignment *a =
-                        document_find_group(&c->state.document, c->settings->group[__builtin_ctzll(left)].id);
-                if (a && a->move_target == node) {
-                        document_edit(c);
-                        a->move_target = NODE_NONE;
-                }
-        }
-}
-
 /* Records that the group has failed on the node, so that it avoids that node. `what` begins the log
  * message. */
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what)
@@ -234,7 +243,7 @@ void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const cha
 
         a->failed |= 1ULL << node;
         retry_on_new_failure(c, g, node);
-        clear_move_target(c, g, node);
+        end_move_to(c, g, node);
         c->tracking[g].failure_expiry[node] = forgive.us ? instant_add(c->now, forgive) : INSTANT_NEVER;
         cluster_log(c, EVENT_GROUP_FAILED, CODE_MARKED_FAILED, c->settings->group[g].name,
                     "%s %s; 'haven events --all %s' shows the cause; the group avoids that node "
@@ -307,9 +316,10 @@ static void check_owner_for_failure(struct cluster *c, uint8_t g, const struct a
                 leader_record_failure(c, g, a->owner, "failed to stop on");
         if (!group_report_is_released(&h, a->epoch) || !epoch_equal(h.sealed, a->epoch))
                 return;
-        if (replication_node_report(c, a->owner, g).primary_exited)
-                replication_record_primary_exit(c, g, a);
-        else if (h.refused && !instant_before(c->now, c->tracking[g].refused_until))
+        if (replication_node_report(c, a->owner, g).primary_exited &&
+            replication_record_primary_exit(c, g, a))
+                end_move_to(c, g, a->owner);
+        if (h.refused && !instant_before(c->now, c->tracking[g].refused_until))
                 back_off_after_conflict(c, g, a->owner);
         else if (h.start_failed && !failed_on_owner)
                 leader_record_failure(c, g, a->owner, "failed to start on");
@@ -322,8 +332,7 @@ bool leader_cancel_switchover(struct cluster *c, uint8_t g, uint8_t to)
         if (a->from == NODE_NONE || a->from != to || !peer_holds_epoch(c, to, g, a->from_epoch))
                 return false;
         const char *target = a->owner == NODE_NONE ? "the target node" : cluster_node_name(c, a->owner);
-        a->owner = to;
-        a->owner_boot = cluster_node_boot_count(c, to);
+        set_owner(c, g, a, to);
         a->epoch = a->from_epoch;
         a->from = NODE_NONE;
         cluster_log(c, EVENT_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[g].name,
@@ -363,7 +372,7 @@ void leader_fail_over_group(struct cluster *c, uint8_t g, uint8_t to, enum place
         struct epoch former = a->from == NODE_NONE ? a->epoch : (struct epoch){0};
 
         add_unconfirmed_stop(c, a, a->owner, a->owner_boot, a->epoch);
-        clear_move_target(c, g, a->owner);
+        end_move_to(c, g, a->owner);
         cluster_log(c, EVENT_GROUP_MOVED, CODE_FAILOVER, c->settings->group[g].name,
                     "%s is unreachable and its permission to run groups has expired; starting failover",
                     cluster_node_name(c, a->owner));
@@ -372,26 +381,10 @@ void leader_fail_over_group(struct cluster *c, uint8_t g, uint8_t to, enum place
         freeze_record_successor(c, g, a, former);
 }
 
-/* A degraded node is a valid target of `haven move` while a cloud provider routes the addresses to it. An earlier
- * move would therefore bring back a group that is leaving such a node. */
-static void end_move_to_degraded_holder(struct cluster *c, uint8_t g, uint8_t node)
-{
-        bool remote = false, degraded = false;
-
-        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
-                uint8_t o = (uint8_t)__builtin_ctzll(unit);
-                remote |= c->settings->group[o].remote_start;
-                degraded |= cluster_group_report(c, node, o).degraded;
-        }
-        if (remote && degraded)
-                clear_move_target(c, g, node);
-}
-
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
 {
         const struct assignment *now = group_assignment(c, g);
 
-        end_move_to_degraded_holder(c, g, now->owner);
         if (!peer_has_released(c, now->owner, g, now->owner_boot, now->epoch)) {
                 if (now->from != NODE_NONE)
                         return; /* rule 16: one switchover at a time */
@@ -473,11 +466,7 @@ bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignmen
                 return false;
         if (a->owner != NODE_NONE && peer_is_online(c, a->owner))
                 check_owner_for_failure(c, g, a);
-        if (handback_has_failed(c, g, a))
+        if (handback_has_failed(c, g, a) || is_switchover_declined(c, g, a))
                 (void)leader_cancel_switchover(c, g, a->from);
-        if (is_switchover_declined(c, g, a)) {
-                clear_move_target(c, g, a->owner);
-                (void)leader_cancel_switchover(c, g, a->from);
-        }
         return true;
 }

@@ -13,6 +13,7 @@
 #include <assert.h>
 
 #define PREFERRED_NODE_READY_WAIT span_ms(500)
+#define STALLED_MOVE_TIMEOUT      span_s(60)
 
 struct document *document_edit(struct cluster *c)
 {
@@ -297,12 +298,33 @@ static bool is_any_group_frozen_on(const struct cluster *c, uint64_t unit, uint8
         return false;
 }
 
+/* Rule V13: cancels a move whose target has become unable to take the group. The move would otherwise interrupt
+ * the clients when nobody expects it any more. */
+static void cancel_stalled_move(struct cluster *c, const struct placement *p)
+{
+        const struct assignment *a = group_assignment(c, p->main_group);
+        instant *since = &c->tracking[p->main_group].move_stalled_since;
+
+        if (a->move_target == NODE_NONE || a->owner == NODE_NONE || a->owner == a->move_target ||
+            p->reason == PLACEMENT_MANUAL_MOVE) {
+                *since = INSTANT_LONG_AGO;
+        } else if (since->us == INSTANT_LONG_AGO.us || instant_before(*since, c->elected)) {
+                *since = c->now;
+        } else if (instant_reached(c->now, instant_add(*since, STALLED_MOVE_TIMEOUT))) {
+                cluster_log(c, EVENT_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[p->main_group].name,
+                            "stays on %s, because %s has been unable to take over the group for a minute",
+                            cluster_node_name(c, a->owner), cluster_node_name(c, a->move_target));
+                leader_set_move_target(c, p->main_group, NODE_NONE);
+        }
+}
+
 /* Applies the placement `p` to the colocated groups in the mask `unit`, which either all move or all wait. */
 static void place_colocated_groups(struct cluster *c, const struct placement_query *q, uint64_t unit,
                                    const struct placement *p)
 {
         bool now = p->to != NODE_NONE && !node_owns_all_groups(c, unit, p->to) && may_move_now(c, q, unit, p);
 
+        cancel_stalled_move(c, p);
         if (should_await_ready_nodes(c, q, p))
                 return;
         if (failure_policy_forbids_move(c, unit, p->reason))

@@ -226,7 +226,7 @@ uint64_t handover_choose_replica_to_remove(struct cluster *c, uint8_t g)
 
 /* Cancels an operator's move to a replica that has failed to become synchronous. The move would otherwise be
  * tried again and again, each time at the expense of the synchronous replica. */
-static void cancel_failed_move(struct cluster *c, uint8_t g, uint64_t unit)
+static void cancel_failed_move(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);
         uint8_t target = a->move_target;
@@ -236,12 +236,7 @@ static void cancel_failed_move(struct cluster *c, uint8_t g, uint64_t unit)
             !peer_holds_epoch(c, a->owner, g, a->epoch) ||
             cluster_group_report(c, a->owner, g).state != OWNERSHIP_STARTED)
                 return;
-        for (; unit; unit &= unit - 1) {
-                struct assignment *each =
-                        document_find_group(document_edit(c), c->settings->group[__builtin_ctzll(unit)].id);
-                if (each)
-                        each->move_target = NODE_NONE;
-        }
+        leader_set_move_target(c, g, NODE_NONE);
         cluster_log(c, EVENT_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[g].name,
                     "stays on %s, because the replica on %s has not become synchronous",
                     cluster_node_name(c, a->owner), cluster_node_name(c, target));
@@ -260,7 +255,7 @@ void handover_adjust_placement(struct cluster *c, const struct placement_query *
                 const struct assignment *a = group_assignment(c, g);
                 if (!a || !handover_nodes(c, g))
                         continue;
-                cancel_failed_move(c, g, placement[g].unit);
+                cancel_failed_move(c, g);
                 if (!differs || !reported_candidates(c, g) ||
                     !move_awaits_handover(q, &placement[g], &ideal[g], a->owner))
                         continue;

@@ -86,12 +86,12 @@ bool replication_has_primary_just_exited(const struct cluster *c, uint8_t g, uin
                !instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_PRIMARY_EXIT));
 }
 
-void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a)
+bool replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct group_bookkeeping *tracking = &c->tracking[g];
 
         if (epoch_equal(tracking->exit_epoch, a->epoch))
-                return;
+                return false;
         if (tracking->exit_node != a->owner ||
             instant_reached(c->now, instant_add(tracking->exited_at, AVOID_NODE_AFTER_PRIMARY_EXIT)))
                 tracking->exit_count = 0;
@@ -99,6 +99,7 @@ void replication_record_primary_exit(struct cluster *c, uint8_t g, const struct 
         tracking->exit_node = a->owner;
         tracking->exited_at = c->now;
         tracking->exit_count = tracking->exit_count < 16 ? tracking->exit_count + 1 : 16;
+        return true;
 }
 
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a)

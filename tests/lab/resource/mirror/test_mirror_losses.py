@@ -162,13 +162,15 @@ def test_a_switchover_takes_every_file_with_it(cluster):
     assert s.sh("beta", "cat index.html") == "page\nmore\n"
     settle(s, "beta")
 
-    # The backlog outlasts start-timeout. The primary serves without interruption, and the group moves later.
+    # The backlog outlasts start-timeout. The primary serves without interruption, and the move ends.
     s.sh("beta", "head -c 3M /dev/urandom >upload; echo paid >order; sync -f .")
     before, epoch = s.files("beta"), s.group("beta")["epoch"]
     assert s.c.haven("move", "site", "alpha", check=False).returncode == 1
     assert "switchover postponed" in s.c["alpha"].log()
     assert (s.group("beta")["node"], s.group("beta")["epoch"]) == ("beta", epoch)
-    s.c.wait_group("site", "alpha", timeout=PATIENCE)
+    assert s.group("beta")["placement"] == "automatic"
+    s.mirror("beta", "wait")
+    s.c.move_when_fit("site", "alpha")
     assert s.files("alpha") == before
     s.c.haven("clear", "site")
     settle(s)
