@@ -44,6 +44,7 @@
  * several events from every group. */
 #define CORE_EVENT_QUEUE_MAX      256
 #define CORE_PENDING_COMMANDS_MAX CLUSTER_PENDING_COMMANDS_MAX
+#define CORE_OBSTACLES_MAX        16
 
 /* The path of a file in the run directory, which is valid until the end of the enclosing block. */
 #define CORE_RUN_PATH(core, name) PATH_FORMAT("%s/%s", (core)->options.run_dir, name)
@@ -94,23 +95,9 @@ struct core {
         struct failover_drill *drill;              /* the running `haven drill`, or NULL */
         struct cluster_shared_state adopted_state; /* the groups that the previous haven-core left running */
         bool has_adopted_state;                    /* true once `adopted_state` has been filled in */
-        /* True if a node-wide health check has failed and that check has no `penalty` setting. This node may
-         * then not run any group. */
-        bool unhealthy;
         uint16_t penalty;          /* sum of the `penalty` settings of the failing node health checks */
         struct notifier *notifier; /* NULL until a group has a `notify` program */
-        /* Sets of group IDs, one for each reason why this node is unsuitable for a group (group/health.c). */
-        struct group_id_set {
-                size_t count;
-                uint32_t id[GROUPS_MAX];
-        } unable,          /* the group's resources cannot run on this node */
-                disk_full, /* the group's database has run out of disk space */
-                upgraded,  /* the group's database server is to be restarted with a new program */
-                outdated,  /* another node has newer data of the group */
-                unserved, /* a check with `everywhere`, or a local instance that the group needs, is not up */
-                lagging,  /* the group reads from a local replica that lags too much */
-                reads_primary; /* the group prefers a replica, but this node is the primary */
-        struct pinger *pinger; /* NULL unless the arbiter is `ping` */
+        struct pinger *pinger;     /* NULL unless the arbiter is `ping` */
         struct fencer *fencer;
         struct core_unfence *unfence;
         struct arbiter_fence fence_arbiter;
@@ -140,8 +127,18 @@ struct core {
                 bool failed_in_start;   /* a resource has failed since the latest start or resumption began */
                 /* bit i: the group keeps running although check i is down, because moving it cannot help */
                 uint8_t tolerated_checks;
-                uint8_t partial; /* this and the next two are from the last CLUSTER_EV_ELIGIBILITY */
-                bool links_down, cut_off;
+                bool had_failure_record; /* for this node, at the last core_health_update() */
+                /* Why this node is unsuitable for the group (group/health.h). */
+                struct group_obstacles {
+                        uint32_t present;               /* bit i: enum obstacle i applies */
+                        char *text[CORE_OBSTACLES_MAX]; /* NULL if absent, or if memory has run out */
+                        bool has_new_text; /* the worst one has a text that is not reported yet */
+                        /* The content of the last CLUSTER_EV_ELIGIBILITY. */
+                        struct eligibility_report {
+                                bool degraded, not_ready, links_down, out_of_service, files_missing;
+                                uint8_t partial;
+                        } reported;
+                } obstacles;
                 struct group_verification {
                         instant up_since; /* when all resources were last found up; 0 while they are not */
                         bool has_failed; /* a resource or check has failed, and the group has not recovered yet */
@@ -341,27 +338,9 @@ bool core_health_is_eligible(const struct core *core, int group);
 void core_health_describe_failure(struct core *core, char *text, size_t size);
 /* Returns a JSON array of this node's health checks. The caller owns the reference. */
 json_t *core_health_to_json(const struct core *core);
-/* Records whether the group's resources can run on this node, and informs the state machine. */
-void core_health_set_runnable(struct core *core, int group, bool fit, const char *text);
-/* Records whether a reachable node has newer data of the group and should therefore be preferred. */
-void core_health_set_data_outdated(struct core *core, int group, bool lesser, const char *text);
-/* Records whether the group's database has run out of disk space on this node. */
-void core_health_set_disk_full(struct core *core, int group, bool full);
-void core_health_set_upgraded(struct core *core, int group, bool upgraded);
-/* How suitable this node is for a group that reads another group's database (setting `reads`):
- *
- *   READ_SOURCE_REPLICA  The local replica is readable.
- *   READ_SOURCE_PRIMARY  This node is the primary, so nodes with a replica are preferred.
- *   READ_SOURCE_NONE     The local replica is unreadable or lags too much. */
-enum read_source { READ_SOURCE_REPLICA, READ_SOURCE_PRIMARY, READ_SOURCE_NONE };
-enum read_source core_health_get_read_source(const struct core *core, int group);
-/* Records how suitable this node's database server is for a group that reads from it (setting `reads`).
- * Informs the cluster state machine if the value has changed. */
-void core_health_set_read_source(struct core *core, int group, enum read_source is, const char *text);
 
-/* Determines for each group with a `reads` setting how suitable this node is (enum read_source), and
- * records the result. Called after a report from a database and after a reload. Defined in
- * group/replication.c. */
+/* Determines for each group with a `reads` setting whether this node's database server is suitable. Called
+ * after a report from a database and after a reload. Defined in group/replication.c. */
 void core_update_read_sources(struct core *core);
 
 /* group/notify.c */
@@ -422,12 +401,8 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n);
 /* control/drill.c */
 /* Carries out one step of `haven drill`, and answers `reply`. */
 void core_handle_drill_command(struct core *core, const struct request *request, struct api_reply *reply);
-/* Returns whether a running failover drill (`haven drill`) makes this node ineligible for the group with this
- * ID. */
+/* Returns whether this node is running a failover drill (`haven drill`) for the group with this ID. */
 bool core_drill_is_running(const struct core *core, uint32_t group);
-/* Reports this node's current eligibility for the group to the state machine, with `text` as the reason.
- * Defined in group/health.c. */
-void core_report_eligibility(struct core *core, int group, const char *text);
 /* Advances the running failover test (`haven drill`), if there is one. */
 void core_drill_update(struct core *core);
 /* Fills in the result of the group's last failover test (`haven drill`), if there was one. */
@@ -640,7 +615,7 @@ void core_status_file_keepalive(struct core *core, instant due);
 void core_start_times_load(struct core *core);
 /* Records that the group has just been started, or that one of its resources has been restarted. */
 void core_record_group_start(struct core *core, int group);
-/* Reorders core->started after a reload, which can change the indices of groups. */
+/* Reorders core->started when a reload has replaced core->config, which can change the indices of groups. */
 void core_start_times_reindex(struct core *core, const struct config *old);
 /* Returns whether the service that the check tests may still be starting, so that a refused connection must
  * not count as a failure. That is the case until the check first passes after the group's start, but at most

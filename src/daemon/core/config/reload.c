@@ -280,6 +280,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         core->settings = settings;
         core_problems_suspend(core);
         core->config = fresh;
+        core_start_times_reindex(core, old);
         if (confirm)
                 core_confirm_prepare_rollback(core, old, *confirm);
         if (core_checks_open(core) < 0)

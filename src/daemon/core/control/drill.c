@@ -11,6 +11,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "daemon/core/control/outage.h"
+#include "daemon/core/group/health.h"
 #include "daemon/core/group/maintenance.h"
 
 #include <errno.h>
@@ -182,7 +183,7 @@ static void end_drill(struct core *core, const char *text)
         core->drill = NULL;
         free(d);
         if (group >= 0)
-                core_report_eligibility(core, group, text);
+                core_set_obstacle(core, group, OBSTACLE_DRILL, false, text);
 }
 
 static void begin_drill(struct core *core, const struct request *request, int group, struct api_reply *reply)
@@ -202,7 +203,7 @@ static void begin_drill(struct core *core, const struct request *request, int gr
         snprintf(text, sizeof(text), "%s started a failover drill; simulating a failure on this node",
                  d->who);
         core_log_event(core, "drill", CODE_DRILL_STARTED, core->config->group[group].name, 0, text);
-        core_report_eligibility(core, group, "failover drill");
+        core_set_obstacle(core, group, OBSTACLE_DRILL, true, "failover drill");
 }
 
 static void handle_drill_end_request(struct core *core, const struct request *request,

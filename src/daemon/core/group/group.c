@@ -321,27 +321,32 @@ enum engine_check_result core_get_group_check_result(void *user, const char *gro
  * to any better node that appears. */
 static void set_tolerated_checks(struct core *core, int group, uint8_t checks, const char *text)
 {
-        bool changed = !checks != !core->started[group].tolerated_checks;
+        const struct config_group *g = &core->config->group[group];
+        char why[REASON_TEXT_SIZE], message[CLUSTER_TEXT_SIZE];
+        struct check_result result;
 
         core->started[group].tolerated_checks = checks;
-        if (changed)
-                core_report_eligibility(core, group, text);
+        for (size_t i = 0; i < g->check_count; i++)
+                if (checks & 1U << i && checker_get_result(core->checker, g->check[i].id, &result, why)) {
+                        text_format(message, sizeof(message),
+                                    "check %s: %s; the group keeps running, because no better node exists",
+                                    g->check[i].name, why);
+                        text = message;
+                        break;
+                }
+        core_set_obstacle(core, group, OBSTACLE_TOLERATED_CHECK, checks != 0, text);
 }
 
 static void on_check_down(struct core *core, int group, uint8_t check_bit, const char *text)
 {
         const struct group_runtime *r = &core->started[group];
-        char message[CLUSTER_TEXT_SIZE];
         /* If the last restart has helped, another one probably helps too. The retry provides it. */
         bool restart_helps = r->restarted && r->passed_checks & check_bit;
         bool keep = !restart_helps && cluster_keeps_group_despite_check(core->cluster, (uint8_t)group,
                                                                         r->passed_on_node & check_bit);
 
-        if (!engine_on_check_failed(core->engine, group, text, keep))
-                return;
-        text_format(message, sizeof(message), "%s; the group keeps running, because no better node exists",
-                    text);
-        set_tolerated_checks(core, group, r->tolerated_checks | check_bit, message);
+        if (engine_on_check_failed(core->engine, group, text, keep))
+                set_tolerated_checks(core, group, r->tolerated_checks | check_bit, text);
 }
 
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
@@ -476,7 +481,6 @@ void core_checks_reload(struct core *core, const struct config *old)
 {
         int group;
 
-        core_start_times_reindex(core, old);
         for (size_t g = 0; g < core->config->group_count; g++)
                 core->started[g].verification.has_failed &= core->started[g].tolerated_checks != 0;
         for (size_t g = 0; core->checker && g < old->group_count; g++)
@@ -648,10 +652,15 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 log_group_restarted(core, r);
                 report_restart_state(core, r->group);
                 break;
-        case ENGINE_INELIGIBLE: core_health_set_runnable(core, r->group, false, r->text); break;
-        case ENGINE_ELIGIBLE: core_health_set_runnable(core, r->group, true, r->text); break;
-        case ENGINE_PREFERENCE_LOWERED: core_health_set_data_outdated(core, r->group, true, r->text); break;
-        case ENGINE_PREFERENCE_RESTORED: core_health_set_data_outdated(core, r->group, false, r->text); break;
+        case ENGINE_INELIGIBLE:
+        case ENGINE_ELIGIBLE:
+                core_set_obstacle(core, r->group, OBSTACLE_RESOURCE, r->type == ENGINE_INELIGIBLE, r->text);
+                break;
+        case ENGINE_PREFERENCE_LOWERED:
+        case ENGINE_PREFERENCE_RESTORED:
+                core_set_obstacle(core, r->group, OBSTACLE_OUTDATED, r->type == ENGINE_PREFERENCE_LOWERED,
+                                  r->text);
+                break;
         case ENGINE_INDEPENDENT_FAILED:
         case ENGINE_INFO:
                 core_log_event(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0,

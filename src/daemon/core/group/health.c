@@ -13,9 +13,10 @@
 #include "config/node_overrides.h"
 #include "daemon/core/group/keep.h"
 #include "daemon/core/problems/problems.h"
-#include "daemon/core/quorum/unfence.h"
 
+#include <assert.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static const struct config_check *find_node_check(const struct config_node *n, uint32_t id)
@@ -26,50 +27,56 @@ static const struct config_check *find_node_check(const struct config_node *n, u
         return NULL;
 }
 
-static bool group_set_contains(const struct group_id_set *groups, uint32_t id)
+/* --- Obstacles --- */
+
+enum rank {
+        RANK_NOT_READY,      /* the group cannot run here */
+        RANK_OUT_OF_SERVICE, /* the group could start, but would serve no clients */
+        RANK_IMPAIRED,       /* degraded, even among the nodes that can serve only some of the addresses */
+        RANK_DEGRADED,       /* the group runs here only if no other node can run it */
+        RANK_ELIGIBLE
+};
+
+static const enum rank obstacle_rank[OBSTACLE_COUNT + 1] = {
+        [OBSTACLE_NO_STORAGE_ACCESS] = RANK_NOT_READY,
+        [OBSTACLE_REPLICA_LAGS] = RANK_NOT_READY,
+        [OBSTACLE_RESOURCE] = RANK_NOT_READY,
+        [OBSTACLE_LOCAL_SERVICE] = RANK_OUT_OF_SERVICE,
+        [OBSTACLE_NODE_CHECK] = RANK_IMPAIRED,
+        [OBSTACLE_DISK_FULL] = RANK_IMPAIRED,
+        [OBSTACLE_OUTDATED] = RANK_IMPAIRED,
+        [OBSTACLE_TOLERATED_CHECK] = RANK_DEGRADED,
+        [OBSTACLE_PROBLEM] = RANK_DEGRADED,
+        [OBSTACLE_DRILL] = RANK_DEGRADED,
+        [OBSTACLE_UPGRADED] = RANK_DEGRADED,
+        [OBSTACLE_READS_PRIMARY] = RANK_DEGRADED,
+        [OBSTACLE_COUNT] = RANK_ELIGIBLE,
+};
+static_assert(OBSTACLE_COUNT <= CORE_OBSTACLES_MAX, "struct group_obstacles has a text for each obstacle");
+
+/* Returns OBSTACLE_COUNT for an empty set. */
+static enum obstacle find_worst_obstacle(uint32_t present)
 {
-        for (size_t i = 0; i < groups->count; i++)
-                if (groups->id[i] == id)
-                        return true;
-        return false;
+        return (enum obstacle)__builtin_ctz(present | 1U << OBSTACLE_COUNT);
 }
 
-static void group_set_update(struct group_id_set *groups, uint32_t id, bool in)
+bool core_has_obstacle(const struct core *core, int group, enum obstacle obstacle)
 {
-        size_t count = 0;
-
-        for (size_t i = 0; i < groups->count; i++)
-                if (groups->id[i] != id)
-                        groups->id[count++] = groups->id[i];
-        if (in && count < GROUPS_MAX)
-                groups->id[count++] = id;
-        groups->count = count;
+        return core->started[group].obstacles.present & 1U << obstacle;
 }
 
 bool core_health_is_eligible(const struct core *core, int group)
 {
-        const struct eligibility_state *marks = core_eligibility_state(core);
-        uint32_t id = core->config->group[group].id;
-
-        if (core_unfence_excludes_group(core, group))
-                return false;
-        if (marks && group_set_contains(&marks->disqualified, id))
-                return false;
-        return !core->unhealthy && !group_set_contains(&core->unable, id) &&
-               !group_set_contains(&core->lagging, id) && !group_set_contains(&core->disk_full, id) &&
-               !group_set_contains(&core->outdated, id) && !group_set_contains(&core->reads_primary, id) &&
-               !group_set_contains(&core->unserved, id) && !group_set_contains(&core->upgraded, id) &&
-               !core->started[group].tolerated_checks && !core_drill_is_running(core, id);
+        return !core->started[group].obstacles.present;
 }
 
 /* Returns the value for group_report.partial. A group is worth running if it, or a group that runs with it,
  * has an address that this node can serve. */
 static uint8_t rate_partial_service(const struct core *core, int group)
 {
-        uint32_t id = core->config->group[group].id;
+        uint32_t present = core->started[group].obstacles.present;
 
-        if (!group_set_contains(&core->unable, id) || group_set_contains(&core->lagging, id) ||
-            core_unfence_excludes_group(core, group))
+        if (find_worst_obstacle(present) != OBSTACLE_RESOURCE)
                 return 0;
         struct engine_interfaces own = engine_get_interfaces(core->engine, group);
         unsigned served = own.served;
@@ -79,10 +86,9 @@ static uint8_t rate_partial_service(const struct core *core, int group)
                 served += engine_get_interfaces(core->engine, __builtin_ctzll(left)).served;
         if (own.has_other_obstacle || own.missing == 0 || served == 0)
                 return 0;
-        bool degraded = core->unhealthy || group_set_contains(&core->disk_full, id) ||
-                        group_set_contains(&core->outdated, id) || group_set_contains(&core->unserved, id);
+        enum rank otherwise = obstacle_rank[find_worst_obstacle(present & ~(1U << OBSTACLE_RESOURCE))];
         return (uint8_t)((own.missing < PARTIAL_DEGRADED ? own.missing : PARTIAL_DEGRADED - 1) |
-                         (degraded ? PARTIAL_DEGRADED : 0));
+                         (otherwise <= RANK_IMPAIRED ? PARTIAL_DEGRADED : 0));
 }
 
 static bool are_all_addresses_cut_off(const struct core *core, int group)
@@ -105,84 +111,66 @@ static bool are_all_links_down(const struct core *core)
         return true;
 }
 
-void core_report_eligibility(struct core *core, int group, const char *text)
+static struct eligibility_report rate_eligibility(const struct core *core, int group)
 {
-        uint32_t id = core->config->group[group].id;
-        bool unable = group_set_contains(&core->unable, id) || group_set_contains(&core->lagging, id) ||
-                      core_unfence_excludes_group(core, group);
-        struct group_runtime *r = &core->started[group];
+        enum rank rank = obstacle_rank[find_worst_obstacle(core->started[group].obstacles.present)];
+        uint8_t partial = rate_partial_service(core, group);
 
-        r->partial = rate_partial_service(core, group);
-        r->links_down = r->partial && are_all_links_down(core);
-        r->cut_off = are_all_addresses_cut_off(core, group);
-        bool out_of_service = r->cut_off || group_set_contains(&core->unserved, id);
-        core_dispatch_event(
-                core, &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
-                                              .group = (uint8_t)group,
-                                              .yes = core_health_is_eligible(core, group),
-                                              .not_ready = unable,
-                                              .partial = r->partial,
-                                              .links_down = r->links_down,
-                                              .out_of_service = out_of_service,
-                                              .files_missing = engine_lacks_usable_data(core->engine, group),
-                                              .text = text});
+        if (rank == RANK_ELIGIBLE)
+                return (struct eligibility_report){0};
+        return (struct eligibility_report){.degraded = true,
+                                           .not_ready = rank == RANK_NOT_READY,
+                                           .partial = partial,
+                                           .links_down = partial && are_all_links_down(core),
+                                           .out_of_service = rank == RANK_OUT_OF_SERVICE ||
+                                                             are_all_addresses_cut_off(core, group),
+                                           .files_missing = engine_lacks_usable_data(core->engine, group)};
 }
 
-/* Reports the group's eligibility if the condition has changed. */
-static void set_condition(struct core *core, int group, struct group_id_set *condition, bool applies,
-                          const char *text)
+/* Informs the state machine if the node's eligibility or its cause has changed. `ended` is the text for the
+ * case that no obstacle is left. */
+static void report_eligibility(struct core *core, int group, const char *ended)
 {
-        uint32_t id = core->config->group[group].id;
+        struct group_obstacles *o = &core->started[group].obstacles;
+        struct eligibility_report now = rate_eligibility(core, group);
+        char text[2 * CLUSTER_TEXT_SIZE];
 
-        if (group_set_contains(condition, id) == applies)
+        /* A new text alone waits for the end of the turn, because the queue of events is limited. */
+        if (memcmp(&now, &o->reported, sizeof(now)) == 0 && (!o->has_new_text || core->dispatching))
                 return;
-        group_set_update(condition, id, applies);
-        core_report_eligibility(core, group, text);
+        const char *cause = o->present ? o->text[find_worst_obstacle(o->present)] : ended;
+        text_copy(text, sizeof(text), cause ? cause : "the cause is unknown, because memory has run out");
+        o->reported = now;
+        o->has_new_text = false;
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
+                                                          .group = (uint8_t)group,
+                                                          .yes = !now.degraded,
+                                                          .not_ready = now.not_ready,
+                                                          .partial = now.partial,
+                                                          .links_down = now.links_down,
+                                                          .out_of_service = now.out_of_service,
+                                                          .files_missing = now.files_missing,
+                                                          .text = text});
 }
 
-void core_health_set_runnable(struct core *core, int group, bool fit, const char *text)
+void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text)
 {
-        group_set_update(&core->unable, core->config->group[group].id, !fit);
-        core_report_eligibility(core, group, text);
+        struct group_obstacles *o = &core->started[group].obstacles;
+        char **stored = &o->text[obstacle];
+
+        if (present != core_has_obstacle(core, group, obstacle) || (*stored && strcmp(*stored, text) != 0)) {
+                o->has_new_text |= obstacle <= find_worst_obstacle(o->present);
+                o->present = (o->present & ~(1U << obstacle)) | (uint32_t)present << obstacle;
+                free(*stored);
+                *stored = present ? strdup(text) : NULL;
+        }
+        report_eligibility(core, group, text);
 }
 
-void core_health_set_data_outdated(struct core *core, int group, bool lesser, const char *text)
+void core_obstacles_free(struct group_obstacles *obstacles)
 {
-        group_set_update(&core->outdated, core->config->group[group].id, lesser);
-        core_report_eligibility(core, group, text);
-}
-
-void core_health_set_disk_full(struct core *core, int group, bool full)
-{
-        set_condition(core, group, &core->disk_full, full,
-                      full ? "the database disk is full" : "the database disk has free space again");
-}
-
-void core_health_set_upgraded(struct core *core, int group, bool upgraded)
-{
-        set_condition(core, group, &core->upgraded, upgraded,
-                      upgraded ? "the database server needs a restart after a package upgrade"
-                               : "no automatic restart of the database server is pending");
-}
-
-enum read_source core_health_get_read_source(const struct core *core, int group)
-{
-        uint32_t id = core->config->group[group].id;
-
-        return group_set_contains(&core->lagging, id)         ? READ_SOURCE_NONE
-               : group_set_contains(&core->reads_primary, id) ? READ_SOURCE_PRIMARY
-                                                              : READ_SOURCE_REPLICA;
-}
-
-void core_health_set_read_source(struct core *core, int group, enum read_source is, const char *text)
-{
-        uint32_t id = core->config->group[group].id;
-
-        if (core_health_get_read_source(core, group) == is)
-                return;
-        group_set_update(&core->lagging, id, is == READ_SOURCE_NONE);
-        group_set_update(&core->reads_primary, id, is == READ_SOURCE_PRIMARY);
-        core_report_eligibility(core, group, text);
+        for (int i = 0; i < OBSTACLE_COUNT; i++)
+                free(obstacles->text[i]);
 }
 
 /* Returns whether this node runs the group, or a group that must share a node with it. */
@@ -219,23 +207,30 @@ static const struct problem *find_disqualifying_problem(const struct core *core,
         return NULL;
 }
 
-static void prune_removed_groups(const struct config *config, struct group_id_set *groups)
+static void update_problem_obstacle(struct core *core, int group)
 {
-        for (size_t i = groups->count; i-- > 0;)
-                if (core_group_index(config, groups->id[i]) < 0)
-                        group_set_update(groups, groups->id[i], false);
+        const struct problem *p = find_disqualifying_problem(core, group);
+
+        core_set_obstacle(
+                core, group, OBSTACLE_PROBLEM, p != NULL,
+                p ? p->cause
+                : runs_colocated_group(core, group)
+                        ? "a problem listed by 'haven health' no longer counts against this node, because the group is already running here"
+                        : "the problem that made this node unsuitable for the group has been resolved");
 }
 
-/* Reports the changes of interfaces that leave the node not ready, for which the engine sends no report. */
-static void update_partial_service(struct core *core, int group)
+/* Follows the changes of interfaces that leave the node unsuitable, for which the engine sends no report. */
+static void update_interfaces(struct core *core, int group)
 {
-        uint8_t partial = rate_partial_service(core, group);
+        const char *text =
+                rate_partial_service(core, group) != core->started[group].obstacles.reported.partial
+                        ? engine_get_interfaces(core->engine, group).text
+                        : NULL;
 
-        if (partial == core->started[group].partial &&
-            (partial && are_all_links_down(core)) == core->started[group].links_down)
-                return;
-        const char *text = engine_get_interfaces(core->engine, group).text;
-        core_report_eligibility(core, group, text ? text : "all interfaces of the group have a carrier");
+        if (text && core_has_obstacle(core, group, OBSTACLE_RESOURCE))
+                core_set_obstacle(core, group, OBSTACLE_RESOURCE, true, text);
+        else
+                report_eligibility(core, group, "");
 }
 
 /* --- Services that run on all nodes --- */
@@ -305,8 +300,8 @@ void core_health_update_local_services(struct core *core)
         for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
                 bool lacks = is_local_service_lacking(core, g, text);
 
-                set_condition(core, g, &core->unserved, lacks,
-                              lacks ? text : "the group's service works on this node");
+                core_set_obstacle(core, g, OBSTACLE_LOCAL_SERVICE, lacks,
+                                  lacks ? text : "the group's service works on this node");
         }
 }
 
@@ -318,9 +313,9 @@ void core_health_on_everywhere_check(struct core *core, int group, enum check_st
                 core_log_event(core, is_down ? "check-down" : "check-up",
                                is_down ? CODE_CHECK_FAILED : CODE_CHECK_PASSED,
                                core->config->group[group].name,
-                               is_down ? ALERT_DOWN
-                               : group_set_contains(&core->unserved, core->config->group[group].id) ? ALERT_UP
-                                                                                                    : 0,
+                               is_down                                                  ? ALERT_DOWN
+                               : core_has_obstacle(core, group, OBSTACLE_LOCAL_SERVICE) ? ALERT_UP
+                                                                                        : 0,
                                text);
         core_health_update_local_services(core);
 }
@@ -341,65 +336,39 @@ bool core_start_check(struct core *core, const char *section, const char *name,
 
 void core_health_update(struct core *core)
 {
-        struct eligibility_state *marks = core_eligibility_state(core);
-        char text[PROBLEM_TEXT_SIZE];
-
-        prune_removed_groups(core->config, &marks->disqualified);
-        prune_removed_groups(core->config, &marks->failed);
         core_health_update_local_services(core);
         for (int g = 0; !core->exiting && g < (int)core->config->group_count; g++) {
-                uint32_t id = core->config->group[g].id;
                 const struct assignment *a = core_assignment(core, g);
                 bool failed = a && a->failed & 1ULL << core->self;
                 /* If the record of the group's failure on this node has just disappeared, an operator has run
                  * `haven clear`, possibly on another node. That usually follows a repair, so repeat this
                  * node's readiness checks at once. */
-                if (!failed && group_set_contains(&marks->failed, id))
+                if (!failed && core->started[g].had_failure_record)
                         core_problems_recheck(core);
-                group_set_update(&marks->failed, id, failed);
+                core->started[g].had_failure_record = failed;
                 core_checks_update_tolerated(core, g);
                 core_update_retry_alerts(core, g);
-                update_partial_service(core, g);
-                /* The engine sends no report while another address keeps the node degraded. */
-                if (core->started[g].cut_off != are_all_addresses_cut_off(core, g))
-                        core_report_eligibility(core, g,
-                                                "clients might not reach all addresses of the group");
+                update_interfaces(core, g);
                 core_keep_update(core, g);
-                const struct problem *p = find_disqualifying_problem(core, g);
-                if (group_set_contains(&marks->disqualified, id) == (p != NULL))
-                        continue;
-                group_set_update(&marks->disqualified, id, p != NULL);
-                text_copy(
-                        text, sizeof(text),
-                        p ? p->cause
-                        : runs_colocated_group(core, g)
-                                ? "a problem listed by 'haven health' no longer counts against this node, because the group is already running here"
-                                : "the problem that made this node unsuitable for the group has been resolved");
-                core_report_eligibility(core, g, text);
+                update_problem_obstacle(core, g);
         }
 }
 
-static void report_all_eligibility(struct core *core, const char *text)
-{
-        for (size_t g = 0; g < core->config->group_count; g++)
-                if (core_group_has_node(&core->config->group[g], core->self))
-                        core_report_eligibility(core, (int)g, text);
-}
-
+/* `text` describes the event that has caused the call. */
 static void evaluate_node_checks(struct core *core, const char *text)
 {
         const struct config_node *n = &core->config->node[core->self];
-        char unused[REASON_TEXT_SIZE];
+        char why[REASON_TEXT_SIZE], failure[CLUSTER_TEXT_SIZE] = "";
         struct check_result result;
-        bool unhealthy = false;
         int penalty = 0;
 
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
-                if (!checker_get_result(core->checker, n->check[i].id, &result, unused) ||
+                if (!checker_get_result(core->checker, n->check[i].id, &result, why) ||
                     result.state != CHECK_STATE_DOWN)
                         continue;
                 penalty += n->check[i].penalty;
-                unhealthy |= n->check[i].penalty == 0;
+                if (n->check[i].penalty == 0 && !failure[0])
+                        text_format(failure, sizeof(failure), "check %s: %s", n->check[i].name, why);
         }
         penalty = penalty > UINT16_MAX ? UINT16_MAX : penalty;
         if (penalty != core->penalty) {
@@ -408,10 +377,10 @@ static void evaluate_node_checks(struct core *core, const char *text)
                                                                   .penalty = core->penalty,
                                                                   .text = text});
         }
-        if (unhealthy == core->unhealthy)
-                return;
-        core->unhealthy = unhealthy;
-        report_all_eligibility(core, text);
+        for (int g = 0; g < (int)core->config->group_count; g++)
+                core_set_obstacle(core, g, OBSTACLE_NODE_CHECK,
+                                  failure[0] && core_group_has_node(&core->config->group[g], core->self),
+                                  failure[0] ? failure : text);
 }
 
 bool core_health_on_check_result(struct core *core, uint32_t id, const struct check_result *result)
@@ -471,13 +440,7 @@ void core_health_open(struct core *core, const struct config *old)
 {
         const struct config_node *n = &core->config->node[core->self];
         int before = old ? config_find_node(old, n->name) : -1;
-        struct group_id_set *marks[] = {&core->unable,  &core->outdated,      &core->disk_full,
-                                        &core->lagging, &core->reads_primary, &core->unserved,
-                                        &core->upgraded};
 
-        /* A group that is configured again later must not inherit the conditions of its predecessor. */
-        for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
-                prune_removed_groups(core->config, marks[i]);
         for (size_t i = 0; before >= 0 && core->checker && i < old->node[before].check_count; i++) {
                 uint32_t id = old->node[before].check[i].id;
                 if (!find_node_check(n, id))
@@ -493,9 +456,4 @@ void core_health_open(struct core *core, const struct config *old)
                                 core_start_check(core, "group", g->name, &g->check[i]);
         core_update_read_sources(core);
         evaluate_node_checks(core, "the configuration of this node's health checks was reloaded");
-        /* The cluster state machine assumes that this node is eligible for any group that a reload has added.
-         * If this node is unhealthy, correct that assumption. */
-        if (core->unhealthy)
-                report_all_eligibility(
-                        core, "a health check of this node is failing ('haven checks' shows which one)");
 }

@@ -1,22 +1,36 @@
-/* Keeps groups away from this node while a problem in the list of problems (problems/problems.h) predicts
- * that they would fail to start here. Such a problem is said to disqualify the node. */
+/* The obstacles that make this node unsuitable for a group. The worst one that is present determines both the
+ * node's rank in placement and the explanation that the status gives. */
 #pragma once
 
 #include "daemon/core/core.h"
 
-/* What core_health_update() remembers between its calls. A zeroed struct is the initial state. */
-struct eligibility_state {
-        struct group_id_set disqualified; /* groups that a known problem keeps off this node */
-        /* The groups that were marked as failed on this node at the previous call of core_health_update(). */
-        struct group_id_set failed;
+/* Ordered from worst to least. The table in health.c gives each one its rank. */
+enum obstacle {
+        OBSTACLE_NO_STORAGE_ACCESS, /* the node has not been unfenced */
+        OBSTACLE_REPLICA_LAGS,      /* the group reads from a local replica that is unreadable or lags */
+        OBSTACLE_RESOURCE,          /* a resource of the group cannot run here */
+        OBSTACLE_LOCAL_SERVICE,     /* a check with `everywhere`, or a needed local instance, is not up */
+        OBSTACLE_NODE_CHECK,        /* a health check of the node, without `penalty`, is down */
+        OBSTACLE_DISK_FULL,         /* the group's database has run out of disk space */
+        OBSTACLE_OUTDATED,          /* a resource prefers another node, usually for its newer data */
+        OBSTACLE_TOLERATED_CHECK,   /* the group keeps running here although a check is down */
+        OBSTACLE_PROBLEM,           /* a problem (problems/problems.h) predicts that a start would fail */
+        OBSTACLE_DRILL,             /* `haven drill` simulates a failure */
+        OBSTACLE_UPGRADED,          /* the group's database server is to be restarted with a new program */
+        OBSTACLE_READS_PRIMARY,     /* the group prefers a replica, but this node is the primary */
+        OBSTACLE_COUNT
 };
 
-/* Tells the cluster state machine when a problem begins or ceases to make this node ineligible for a group.
- * Called after every event, once the list of problems has been updated. */
+/* Records whether the obstacle is present, and informs the state machine of any consequence. `text` describes
+ * the obstacle, or why it has ended. The call is idempotent. */
+void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text);
+bool core_has_obstacle(const struct core *core, int group, enum obstacle obstacle);
+/* Frees the texts of a group that is no longer configured. */
+void core_obstacles_free(struct group_obstacles *obstacles);
+
+/* Updates the obstacles that no event announces. Called after every event, once the list of problems has been
+ * updated. */
 void core_health_update(struct core *core);
-/* Returns the data that core_health_update() keeps between its calls. The data is stored in
- * problems/problems.c. Returns NULL before core_problems_open() and after core_problems_close(). */
-struct eligibility_state *core_eligibility_state(const struct core *core);
 /* Ranks this node last for each group whose service does not work here: a check with `everywhere = yes` is not
  * up, or the local instance of a group in its `with` setting. */
 void core_health_update_local_services(struct core *core);

@@ -10,6 +10,7 @@
 #include "cluster/placement/what_if.h"
 #include "config/resource/replicas.h"
 #include "config/resource_type.h"
+#include "daemon/core/group/health.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/database/persistent_state.h"
 #include "resource/types/database/database.h"
@@ -123,8 +124,13 @@ void core_replication_on_report(struct core *core, int group)
                                                     .position = v->status.position,
                                                     .settled_revision = v->status.settled ? v->revision : 0,
                                                     .text = v->status.text});
-        core_health_set_disk_full(core, group, v->status.full);
-        core_health_set_upgraded(core, group, awaits_restart_for_upgrade(core, group, &v->status));
+        core_set_obstacle(core, group, OBSTACLE_DISK_FULL, v->status.full,
+                          v->status.full ? "the database disk is full"
+                                         : "the database disk has free space again");
+        bool upgraded = awaits_restart_for_upgrade(core, group, &v->status);
+        core_set_obstacle(core, group, OBSTACLE_UPGRADED, upgraded,
+                          upgraded ? "the database server needs a restart after a package upgrade"
+                                   : "no automatic restart of the database server is pending");
         core_update_read_sources(core);
         /* Report the state of the replicas whenever the local database server has been given an epoch. That
          * includes a server that is about to be promoted. Before it can become the primary, the cluster state
@@ -352,33 +358,38 @@ static void update_reader_group_eligibility(struct core *core, int group)
         const struct config_group *g = &core->config->group[group];
         int read = g->reads[0] ? config_find_group(core->config, g->reads) : -1;
         const struct replica_view *v = read < 0 ? NULL : engine_get_replica_view(core->engine, read);
-        enum read_source was = core_health_get_read_source(core, group);
-        char text[NAME_SIZE + 96];
+        bool lags = false, is_primary = false;
+        char text[NAME_SIZE + 128];
 
         if (read < 0) {
-                core_health_set_read_source(
-                        core, group, READ_SOURCE_REPLICA,
-                        "the group is no longer configured to read from a database replica");
+                text_copy(text, sizeof(text),
+                          "the group is no longer configured to read from a database replica");
         } else if (!v || !v->has_report) {
                 /* The database has not reported its state yet, so this node is not eligible. An exception is
                  * a group that already runs here, because a restart of haven-core must not stop it. */
-                if (!cluster_holds_group(core->cluster, g->id))
-                        core_health_set_read_source(
-                                core, group, READ_SOURCE_NONE,
-                                "the group needs a readable local database replica (setting 'reads'), and the replica has not reported its state yet");
+                if (cluster_holds_group(core->cluster, g->id))
+                        return;
+                lags = true;
+                text_copy(
+                        text, sizeof(text),
+                        "the group needs a readable local database replica (setting 'reads'), and the replica has not reported its state yet");
         } else if (v->status.role == DATA_ROLE_PRIMARY) {
-                snprintf(text, sizeof(text),
-                         "this node is the primary of %s, and the group prefers a replica (setting 'reads')",
-                         g->reads);
-                core_health_set_read_source(core, group, READ_SOURCE_PRIMARY, text);
-        } else if (is_lag_acceptable(core, g, read, &v->status, was == READ_SOURCE_NONE)) {
-                snprintf(text, sizeof(text), "the local replica of %s is readable", g->reads);
-                core_health_set_read_source(core, group, READ_SOURCE_REPLICA, text);
+                is_primary = true;
+                text_format(
+                        text, sizeof(text),
+                        "this node is the primary of %s, and the group prefers a replica (setting 'reads')",
+                        g->reads);
         } else {
-                snprintf(text, sizeof(text),
-                         "the local replica of %s lags too far behind the primary (setting 'lag')", g->reads);
-                core_health_set_read_source(core, group, READ_SOURCE_NONE, text);
+                lags = !is_lag_acceptable(core, g, read, &v->status,
+                                          core_has_obstacle(core, group, OBSTACLE_REPLICA_LAGS));
+                text_format(text, sizeof(text), "the local replica of %s %s", g->reads,
+                            lags ? "lags too far behind the primary (setting 'lag')" : "is readable");
         }
+        /* The new obstacle is set before the old one ends, so that the node never seems eligible between them. */
+        if (lags)
+                core_set_obstacle(core, group, OBSTACLE_REPLICA_LAGS, true, text);
+        core_set_obstacle(core, group, OBSTACLE_READS_PRIMARY, is_primary, text);
+        core_set_obstacle(core, group, OBSTACLE_REPLICA_LAGS, lags, text);
 }
 
 void core_update_read_sources(struct core *core)

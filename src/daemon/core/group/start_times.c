@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "config/resource_type.h"
+#include "daemon/core/group/health.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -66,10 +67,13 @@ void core_start_times_reindex(struct core *core, const struct config *old)
 
         memcpy(before, core->started, sizeof(before));
         memset(core->started, 0, sizeof(core->started));
-        for (size_t g = 0; g < core->config->group_count; g++)
-                for (size_t was = 0; was < old->group_count; was++)
-                        if (old->group[was].id == core->config->group[g].id)
-                                core->started[g] = before[was];
+        for (size_t was = 0; was < old->group_count; was++) {
+                int g = core_group_index(core->config, old->group[was].id);
+                if (g >= 0)
+                        core->started[g] = before[was];
+                else
+                        core_obstacles_free(&before[was].obstacles);
+        }
 }
 
 /* Returns how long a group that has just started may take to begin listening, which is the longest start

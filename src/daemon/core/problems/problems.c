@@ -32,7 +32,6 @@ struct problem_collector {
         /* Each node's incarnation when the problems were last collected. A change means that its haven-core
          * has restarted. */
         struct incarnation incarnation[NODES_MAX];
-        struct eligibility_state eligibility;
         instant due;
         uint32_t recheck;
         bool incomplete; /* memory ran out while the problems were last collected */
@@ -179,11 +178,6 @@ void core_problems_update(struct core *core)
                 return;
         core_health_update(core);
         core_verification_update(core);
-}
-
-struct eligibility_state *core_eligibility_state(const struct core *core)
-{
-        return core->problems ? &core->problems->eligibility : NULL;
 }
 
 void core_problems_suspend(struct core *core)

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/unfence.h"
+#include "daemon/core/group/health.h"
 #include "quorum/fence/unfencer.h"
 
 #include <errno.h>
@@ -149,13 +150,13 @@ static void report_storage_access(struct core *core)
 
 static void report_eligibility(struct core *core)
 {
-        const char *text = core->unfence->excluded
-                                   ? "the node has no access to the storage; see 'haven health'"
-                                   : "the node has access to the storage";
-
-        for (size_t i = 0; i < core->config->group_count; i++)
-                if (needs_storage_access(core, &core->config->group[i]))
-                        core_report_eligibility(core, (int)i, text);
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                bool excluded =
+                        core->unfence->excluded && needs_storage_access(core, &core->config->group[g]);
+                core_set_obstacle(core, g, OBSTACLE_NO_STORAGE_ACCESS, excluded,
+                                  excluded ? "the node has no access to the storage; see 'haven health'"
+                                           : "the node has access to the storage");
+        }
 }
 
 void core_unfence_update(struct core *core)
@@ -181,13 +182,11 @@ void core_unfence_update(struct core *core)
         report_storage_access(core);
 }
 
-/* If this node lacks access to the storage, that is reported again after a reload, because the state machine
- * assumes that the node is eligible for any group that the reload has added. */
+/* A reload can change which groups need the storage. */
 void core_unfence_reload(struct core *core)
 {
         core_unfence_update(core);
-        if (core->unfence->excluded)
-                report_eligibility(core);
+        report_eligibility(core);
 }
 
 /* This node might have lost its storage access since it last asked the fence devices. Until a new query has
@@ -203,12 +202,6 @@ void core_unfence_recheck_access(struct core *core, int group)
                 return;
         unfencer_verify_access(core->unfence->unfencer);
         report_storage_access(core);
-}
-
-bool core_unfence_excludes_group(const struct core *core, int group)
-{
-        return core->unfence && core->unfence->excluded &&
-               needs_storage_access(core, &core->config->group[group]);
 }
 
 /* Fencing is restricted only while the arbiter is weak, that is, able to vote for both sides of a partition.

@@ -15,8 +15,6 @@ void core_unfence_raise_problems(struct core *core, const struct problem_sink *t
 /* Asks the fence devices again whether this node still has access to the storage. Called when this node
  * prepares to receive the group in a switchover. */
 void core_unfence_recheck_access(struct core *core, int group);
-/* Returns whether the group must run elsewhere, because this node has no access to the storage. */
-bool core_unfence_excludes_group(const struct core *core, int group);
 /* Returns the reason why this node must not fence `node` at present, or NULL if it may. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node);
 /* Returns false, and prints the reason to `to`, if the new configuration `fresh` would require unfencing a
