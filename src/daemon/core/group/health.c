@@ -29,28 +29,28 @@ static const struct config_check *find_node_check(const struct config_node *n, u
 
 /* --- Obstacles --- */
 
-enum rank {
-        RANK_NOT_READY,      /* the group cannot run here */
-        RANK_OUT_OF_SERVICE, /* the group could start, but would serve no clients */
-        RANK_IMPAIRED,       /* degraded, even among the nodes that can serve only some of the addresses */
-        RANK_DEGRADED,       /* the group runs here only if no other node can run it */
-        RANK_ELIGIBLE
+enum obstacle_rank {
+        LOCAL_RANK_NOT_READY,      /* the group cannot run here */
+        LOCAL_RANK_OUT_OF_SERVICE, /* the group could start, but would serve no clients */
+        LOCAL_RANK_IMPAIRED, /* degraded, even among the nodes that can serve only some of the addresses */
+        LOCAL_RANK_DEGRADED, /* the group runs here only if no other node can run it */
+        LOCAL_RANK_ELIGIBLE
 };
 
-static const enum rank obstacle_rank[OBSTACLE_COUNT + 1] = {
-        [OBSTACLE_NO_STORAGE_ACCESS] = RANK_NOT_READY,
-        [OBSTACLE_REPLICA_LAGS] = RANK_NOT_READY,
-        [OBSTACLE_RESOURCE] = RANK_NOT_READY,
-        [OBSTACLE_LOCAL_SERVICE] = RANK_OUT_OF_SERVICE,
-        [OBSTACLE_NODE_CHECK] = RANK_IMPAIRED,
-        [OBSTACLE_DISK_FULL] = RANK_IMPAIRED,
-        [OBSTACLE_OUTDATED] = RANK_IMPAIRED,
-        [OBSTACLE_TOLERATED_CHECK] = RANK_DEGRADED,
-        [OBSTACLE_PROBLEM] = RANK_DEGRADED,
-        [OBSTACLE_DRILL] = RANK_DEGRADED,
-        [OBSTACLE_UPGRADED] = RANK_DEGRADED,
-        [OBSTACLE_READS_PRIMARY] = RANK_DEGRADED,
-        [OBSTACLE_COUNT] = RANK_ELIGIBLE,
+static const enum obstacle_rank obstacle_rank[OBSTACLE_COUNT + 1] = {
+        [OBSTACLE_NO_STORAGE_ACCESS] = LOCAL_RANK_NOT_READY,
+        [OBSTACLE_REPLICA_LAGS] = LOCAL_RANK_NOT_READY,
+        [OBSTACLE_RESOURCE] = LOCAL_RANK_NOT_READY,
+        [OBSTACLE_LOCAL_SERVICE] = LOCAL_RANK_OUT_OF_SERVICE,
+        [OBSTACLE_NODE_CHECK] = LOCAL_RANK_IMPAIRED,
+        [OBSTACLE_DISK_FULL] = LOCAL_RANK_IMPAIRED,
+        [OBSTACLE_OUTDATED] = LOCAL_RANK_IMPAIRED,
+        [OBSTACLE_TOLERATED_CHECK] = LOCAL_RANK_DEGRADED,
+        [OBSTACLE_PROBLEM] = LOCAL_RANK_DEGRADED,
+        [OBSTACLE_DRILL] = LOCAL_RANK_DEGRADED,
+        [OBSTACLE_UPGRADED] = LOCAL_RANK_DEGRADED,
+        [OBSTACLE_READS_PRIMARY] = LOCAL_RANK_DEGRADED,
+        [OBSTACLE_COUNT] = LOCAL_RANK_ELIGIBLE,
 };
 static_assert(OBSTACLE_COUNT <= CORE_OBSTACLES_MAX, "struct group_obstacles has a text for each obstacle");
 
@@ -86,9 +86,10 @@ static uint8_t rate_partial_service(const struct core *core, int group)
                 served += engine_get_interfaces(core->engine, __builtin_ctzll(left)).served;
         if (own.has_other_obstacle || own.missing == 0 || served == 0)
                 return 0;
-        enum rank otherwise = obstacle_rank[find_worst_obstacle(present & ~(1U << OBSTACLE_RESOURCE))];
+        enum obstacle_rank otherwise =
+                obstacle_rank[find_worst_obstacle(present & ~(1U << OBSTACLE_RESOURCE))];
         return (uint8_t)((own.missing < PARTIAL_DEGRADED ? own.missing : PARTIAL_DEGRADED - 1) |
-                         (otherwise <= RANK_IMPAIRED ? PARTIAL_DEGRADED : 0));
+                         (otherwise <= LOCAL_RANK_IMPAIRED ? PARTIAL_DEGRADED : 0));
 }
 
 static bool are_all_addresses_cut_off(const struct core *core, int group)
@@ -113,16 +114,16 @@ static bool are_all_links_down(const struct core *core)
 
 static struct eligibility_report rate_eligibility(const struct core *core, int group)
 {
-        enum rank rank = obstacle_rank[find_worst_obstacle(core->started[group].obstacles.present)];
+        enum obstacle_rank rank = obstacle_rank[find_worst_obstacle(core->started[group].obstacles.present)];
         uint8_t partial = rate_partial_service(core, group);
 
-        if (rank == RANK_ELIGIBLE)
+        if (rank == LOCAL_RANK_ELIGIBLE)
                 return (struct eligibility_report){0};
         return (struct eligibility_report){.degraded = true,
-                                           .not_ready = rank == RANK_NOT_READY,
+                                           .not_ready = rank == LOCAL_RANK_NOT_READY,
                                            .partial = partial,
                                            .links_down = partial && are_all_links_down(core),
-                                           .out_of_service = rank == RANK_OUT_OF_SERVICE ||
+                                           .out_of_service = rank == LOCAL_RANK_OUT_OF_SERVICE ||
                                                              are_all_addresses_cut_off(core, group),
                                            .files_missing = engine_lacks_usable_data(core->engine, group)};
 }
