@@ -12,8 +12,7 @@ A health check tests a service repeatedly, and each test is a _probe_. Checks ar
 check KIND { setting = value }
 ```
 
-Checks run concurrently in the unprivileged process _haven-checker_. A response is limited to 64 KiB of headers and 1 MiB of body, and must
-arrive within the check's *timeout*.
+Checks run concurrently in the unprivileged process _haven-checker_. A response is limited to 64 KiB of headers and 1 MiB of body.
 
 ## States
 
@@ -24,6 +23,27 @@ A _local error_, such as a lack of file descriptors or a missing source address,
 
 After a group has started, a refused connection does not count until the check has been up once, or for the longest *start-timeout* of its
 *service*, *process*, *script* and *ocf* resources.
+
+## Slow services
+
+Without a *timeout* setting, a correct response within 10s is a success. If responses keep taking longer than the default timeout, haven
+reports the warning *check-slow*. This does not apply to *icmp* and *trap* checks, or in a *watch*.
+
+A long probe also counts for the probes that were skipped during it, so a hung service is down after 10s to 12s with the default *interval*
+and *fall*. A second attempt must fail too, so one stuck request is not enough.
+
+A check _stalls_ when a probe of a service that was prompt has waited as long as *fall* timeouts would take, by default 5s. haven then
+switches to a running alternative that still responds: another server of the *pool*, or another node for a check with *everywhere*, a check
+of a *node* without *penalty*, or a check of an *everywhere* group. An *anycast* address is withdrawn.
+
+## Maintenance and restarts
+
+In these cases, a check is reported as down, but haven restarts and moves nothing, and a group's check sends no notification:
+
+- An *http* check gets status 503 with a Retry-After header. This applies for ten minutes, whatever the value of the header. It does not
+  apply while haven verifies a switchover. A *pool* still prefers its other servers, and an *anycast* address is withdrawn.
+- The failure began during a restart or reload of a *service* with *systemctl*. This applies until *start-timeout* after the restart, to the
+  checks of the unit's group and of the groups that run *with* or *after* it.
 
 ## Failure reasons
 
@@ -81,6 +101,14 @@ These settings apply to all check types.
 	For a check in a group: with *yes*, the check runs on all nodes of the group, for a service that runs there without haven. A node on
 	which the check is not up runs the group only if no other node can. A failure restarts nothing, and is not recorded. Default: no.
 
+*report-only* = yes|no
+	For a check in a group: with *yes*, a failure is reported, but does not restart or move the group, undo a switchover, or withdraw an
+	address. Default: no.
+
+*strict* = yes|no
+	For a check in a pool: with *yes*, a server that fails the check is not used even if all servers fail; see *haven-director*(5).
+	Default: no.
+
 *interval* = _TIME_
 	Time between probes. To start many together, haven can delay a probe by 5% of this time, and at most 100ms. Range: 50ms to 24h.
 	Default: 1s.
@@ -92,7 +120,7 @@ These settings apply to all check types.
 *timeout* = _TIME_
 	A probe fails if it has not finished within this time. The timeout must not exceed *interval*, except in a *pool* or *node* section,
 	where a probe is skipped while the previous one is still running. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the
-	default is *interval*.
+	default is *interval*. A probe that exceeds the default is only slow; see *Slow services*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.

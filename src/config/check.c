@@ -116,7 +116,9 @@ int config_check_copy(const struct config_check *from, struct config_check *ret_
 /* Serialization. An encoded check has three elements: a block with the settings that all types share, the
  * name of the type, and a block with the type's own settings. Each block is preceded by its length. Within a
  * block, each setting consists of its name, the number of values, and each value as text preceded by its
- * length. */
+ * length. A patient check has PATIENT_MARK, a name without values, in its first block. */
+
+#define PATIENT_MARK "patient"
 
 static void encode_setting(struct writer *to, const struct config_setting *setting,
                            const struct setting_target *from, bool *ret_missing)
@@ -149,6 +151,8 @@ static bool encode_settings(struct writer *to, const struct config_check *c, boo
              (setting = *each); each++)
                 if (is_common_setting(setting) == common && strcmp(setting->name, "name") != 0)
                         encode_setting(to, setting, &from, &missing);
+        if (common && c->patient)
+                writer_put_text(to, PATIENT_MARK);
         writer_end_part(to, part);
         return !missing;
 }
@@ -208,6 +212,10 @@ static void decode_settings(struct reader *from, struct config_check *c, bool co
         while (!from->failed && reader_remaining(from) > 0) {
                 char name[NAME_SIZE];
                 reader_get_text(from, name, sizeof(name));
+                if (common && !from->failed && !c->patient && strcmp(name, PATIENT_MARK) == 0) {
+                        c->patient = true;
+                        continue;
+                }
                 const struct config_setting *setting = from->failed ? NULL : find_setting(c->type, name);
                 unsigned values = reader_get_u8(from);
                 bool twice = false;

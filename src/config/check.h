@@ -205,12 +205,17 @@ struct config_check {
         /* Used instead of `interval` while the latest result disagrees with the check's up or down state. */
         span quick;
         span timeout;
+        /* The check can cause a restart or a move, and its `timeout` is only the default. A probe that exceeds
+         * `timeout` is then slow, and fails only after CHECK_PATIENCE. The digest does not include this. */
+        bool patient;
         int fall; /* Consecutive failures before the check is down. */
         int rise; /* Consecutive successes before the check is up. */
         /* Amount that is subtracted from the node's preference score while the check is down. If 0, a check
          * that is down makes the node ineligible to run the group instead. */
         int penalty;
         bool everywhere; /* For a check of a group: it runs on all nodes of the group, and only ranks them. */
+        bool report_only; /* For a check of a group: its failure has no effect on the group. */
+        bool strict;      /* For a check of a pool: a server that fails it is never used. */
         struct ip source; /* Source address; with family 0, the kernel chooses. */
         /* Target address; family 0 if the type needs none, or if the URL or `host` names the target. */
         struct ip ip;
@@ -239,6 +244,14 @@ struct config_check {
                 unsigned char private_settings[CHECK_PRIVATE_SIZE];
         };
 };
+
+#define CHECK_PATIENCE span_s(10)
+
+/* Returns the time after which a probe fails. */
+static inline span config_check_time_limit(const struct config_check *c)
+{
+        return c->patient ? span_max(c->timeout, CHECK_PATIENCE) : c->timeout;
+}
 
 const char *config_check_type_name(enum check_type kind);
 /* Looks up a type by name. Returns 0, or -EINVAL if the name is unknown. */

@@ -330,6 +330,7 @@ struct config {
          * the configuration digest that nodes compare: the file has the same digest as one that spells out
          * the default values. */
         bool timing_unset;
+        bool omits_default_timeouts; /* Only in the copy that config_reparsable_text() prints. */
         span heartbeat;
         span dead;
         /* Lowest failure timeout that auto-tuning may choose, or 0 if not configured; see
@@ -396,12 +397,13 @@ void config_free(struct config *c);
 void config_cleanup(struct config **c);
 
 /* Writes the full configuration, including defaults. config_load() reads the output back to an equal
- * configuration, except that `timing_unset` is lost, because the timing values are always printed. */
+ * configuration, except that `timing_unset` and the checks' `patient` are lost, because the times are always
+ * printed. */
 void config_print(const struct config *c, FILE *to);
 /* Like config_print(), but prints *** for anything that may be a password. The output is for display only. */
 void config_print_masked(const struct config *c, FILE *to);
-/* Returns a copy of `c->text`, the canonical configuration text. If `c->timing_unset` is set, the timing
- * settings are left out, so that parsing the copy sets `timing_unset` again. The caller frees the result. */
+/* Returns the canonical configuration text without the times whose absence has a meaning, so that parsing it
+ * sets `timing_unset` and the checks' `patient` again. The caller frees the result. */
 char *config_reparsable_text(const struct config *c);
 
 /* Prints "FILE:LINE: TEXT" and a newline. Line 0 refers to the whole file and is omitted. */

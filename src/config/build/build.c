@@ -239,8 +239,11 @@ bool config_build_check(struct config_tree *t, const struct config_entry *e, str
         check->type = kind;
         check->place = e->place;
         config_build_settings(t, e, "check", e->title, check, c);
-        if (!config_entry_find(e, "timeout"))
+        if (!config_entry_find(e, "timeout")) {
                 check->timeout = span_min(check->timeout, check->interval);
+                /* A missing echo reply is lost rather than late, and a trap check sends no probes. */
+                check->patient = kind != CHECK_ICMP && kind != CHECK_TRAP;
+        }
         if (!config_entry_find(e, "quick"))
                 check->quick = check->interval;
         if (!check->name[0])

@@ -173,6 +173,7 @@ static void build_service_check(struct config_tree *t, const struct config_entry
                 k->check[h] = config_xcalloc(1, sizeof(**k->check));
                 good = config_build_check(t, mine, k->check[h], c) && t->error_count == errors_before &&
                        !config_error_limit_reached(t);
+                k->check[h]->patient = false; /* A watch only reports. */
                 config_entry_free(mine);
         }
         s->check_count++;

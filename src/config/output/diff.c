@@ -163,6 +163,9 @@ static int diff_checks(const struct check_list *a, const struct check_list *b, c
                 snprintf(who, sizeof(who), "%s, check %s", owner, check->name);
                 count += diff_settings("check", config_check_type_name(check->type), TARGET(old, NULL),
                                        TARGET(check, NULL), who, to);
+                if (old->patient != check->patient && old->timeout.us == check->timeout.us)
+                        count += report_change(to, "%s: timeout %s\n", who,
+                                               old->patient ? "added" : "removed");
         }
         return count;
 }

@@ -74,6 +74,8 @@ static void digest_director(const struct config *c, struct config_director *d)
                 fputc('\0', to);
                 fflush(to);
                 *(is_pool ? &d->pool[i].digest : &d->virtual[i - d->pool_count].digest) = digest_text(text);
+                for (size_t k = 0; is_pool && d->pool[i].server_count && k < d->pool[i].check_count; k++)
+                        d->pool[i].digest += (uint64_t)d->pool[i].check[k].check[0]->patient << k;
         }
         fclose(to);
         free(text);

@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/output/print_internal.h"
 #include "config/parser/scanner.h"
@@ -12,6 +13,12 @@
 #include <assert.h>
 #include <string.h>
 
+/* Returns whether the setting that `line` begins with must be left out of the check. */
+static bool is_omitted(const struct config *c, const struct config_check *check, const char *line)
+{
+        return c->omits_default_timeouts && check->patient && text_starts_with(line, "timeout");
+}
+
 void config_print_settings(const char *section, const char *kind, const void *object, const struct config *c,
                            const char *indent, FILE *to)
 {
@@ -19,6 +26,8 @@ void config_print_settings(const char *section, const char *kind, const void *ob
         const struct config_setting *setting;
 
         for (size_t i = 0; (setting = schema_next_setting(section, kind, &i));) {
+                if (strcmp(section, "check") == 0 && is_omitted(c, object, setting->name))
+                        continue;
                 auto_free char *text = config_format_setting(setting, &from);
                 if (text && strcmp(text, "{}") != 0 && strcmp(text, "\"\"") != 0 && text[0] != '\0')
                         fprintf(to, "%s%s = %s\n", indent, setting->name, text);
@@ -124,8 +133,15 @@ void config_print(const struct config *c, FILE *to)
 char *config_reparsable_text(const struct config *c)
 {
         static const char *const times[] = {"\n    heartbeat = ", "\n    dead = ", "\n    warn = "};
-        char *text = config_xstrdup(c->text);
+        auto_free struct config *copy = config_xcalloc(1, sizeof(*copy));
+        char *text = NULL;
+        size_t size = 0;
+        FILE *to = memory_stream_open(&text, &size);
 
+        *copy = *c;
+        copy->omits_default_timeouts = true;
+        config_print(copy, to);
+        fclose(to);
         for (size_t i = 0; c->timing_unset && i < ARRAY_SIZE(times); i++) {
                 /* The cluster section is printed first, so the first match is its setting and not one of
                  * another section. */
@@ -153,7 +169,8 @@ void config_print_pool(const struct config *c, const struct config_pool *p, FILE
         for (size_t i = 0; i < p->check_count; i++) {
                 fprintf(to, "            check %s {\n", config_check_type_name(p->check[i].check[0]->type));
                 for (const char *line = p->check[i].text; line && *line; line += strcspn(line, "\n") + 1)
-                        fprintf(to, "                %.*s\n", (int)strcspn(line, "\n"), line);
+                        if (!is_omitted(c, p->check[i].check[0], line))
+                                fprintf(to, "                %.*s\n", (int)strcspn(line, "\n"), line);
                 fputs("            }\n", to);
         }
         fputs("        }\n", to);

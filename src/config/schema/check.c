@@ -75,6 +75,12 @@ static const struct config_setting leading_settings[] = {
         {"check", "everywhere", &value_type_optional_bool, .offset = CHECK_OFFSET(everywhere),
          .default_value = "no", .original_default = "",
          .help = "whether a group's check runs on all nodes of the group"},
+        {"check", "report-only", &value_type_optional_bool, .offset = CHECK_OFFSET(report_only),
+         .default_value = "no", .original_default = "",
+         .help = "whether a group's check is only reported, and never restarts or moves the group"},
+        {"check", "strict", &value_type_optional_bool, .offset = CHECK_OFFSET(strict), .default_value = "no",
+         .original_default = "",
+         .help = "whether a pool's check also excludes servers if all of them fail it"},
         {0},
 };
 

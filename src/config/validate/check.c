@@ -282,7 +282,7 @@ static void validate_check_settings(struct config_tree *t, const struct config_c
                 warn_about_nagios_host(t, check);
         if (check->type == CHECK_COMMAND && check->command.user)
                 validate_user(t, check);
-        if (check->type == CHECK_SMTP && check->timeout.us < SMTP_GREETING_DELAY.us)
+        if (check->type == CHECK_SMTP && config_check_time_limit(check).us < SMTP_GREETING_DELAY.us)
                 config_warning(
                         t, check->place,
                         "check %s fails if the mail server's greeting takes longer than %s, and some "
@@ -310,13 +310,22 @@ static void validate_check_settings(struct config_tree *t, const struct config_c
                         check->name);
 }
 
-static void reject_penalty_setting(struct config_tree *t, const struct config_check *check)
+static void reject_settings_of_other_sections(struct config_tree *t, const struct config_check *check,
+                                              const char *section)
 {
-        if (check->penalty)
-                config_error(
-                        t, check->place,
-                        "check %s: 'penalty' applies only to checks in a node section; remove the setting",
-                        check->name);
+        const struct {
+                bool is_set;
+                const char *name, *section;
+        } settings[] = {{check->penalty != 0, "penalty", "node"},
+                        {check->report_only, "report-only", "group"},
+                        {check->strict, "strict", "pool"}};
+
+        for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+                if (settings[i].is_set && strcmp(settings[i].section, section) != 0)
+                        config_error(
+                                t, check->place,
+                                "check %s: '%s' applies only to checks in a %s section; remove the setting",
+                                check->name, settings[i].name, settings[i].section);
 }
 
 void config_reject_everywhere_check(struct config_tree *t, const struct config_check *check)
@@ -331,13 +340,14 @@ void config_reject_everywhere_check(struct config_tree *t, const struct config_c
 void config_validate_node_check(struct config_tree *t, const struct config_check *check)
 {
         config_reject_everywhere_check(t, check);
+        reject_settings_of_other_sections(t, check, "node");
         validate_check_timing(t, check, true);
         validate_check_settings(t, check);
 }
 
 void config_validate_check(struct config_tree *t, const struct config_check *check)
 {
-        reject_penalty_setting(t, check);
+        reject_settings_of_other_sections(t, check, "group");
         validate_check_timing(t, check, false);
         validate_check_settings(t, check);
 }
@@ -348,6 +358,6 @@ void config_validate_pool_check(struct config_tree *t, const struct config_check
         warn_about_pool_check_timing(t, check);
         if (!config_is_strict())
                 return;
-        reject_penalty_setting(t, check);
+        reject_settings_of_other_sections(t, check, "pool");
         validate_check_settings(t, check);
 }

@@ -122,6 +122,7 @@ struct core {
                 uint8_t passed_checks; /* bit i: the group's check i has passed since the group was started */
                 /* bit i: an alert has reported check i as down, and none has reported its recovery yet */
                 uint8_t down_checks;
+                uint8_t excused_checks; /* bit i: check i is down for maintenance or an operator's restart */
                 uint8_t passed_on_node; /* as `passed_checks`, but a local restart does not reset it */
                 bool restarted;         /* the group was restarted locally since this node took it over */
                 bool failed_in_start;   /* a resource has failed since the latest start or resumption began */

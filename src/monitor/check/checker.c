@@ -310,6 +310,8 @@ static void fill_result(const struct checker_entry *entry, bool changed, struct 
                 .since = entry->health.since,
                 .probed_at = entry->probed_at,
                 .reason = entry->outcome.reason,
+                .condition = entry->outcome.condition,
+                .failing_since = entry->failing_since,
                 .detail = entry->outcome.detail,
                 .duration = entry->outcome.duration,
                 .trap_at = entry->outcome.trap_at,
@@ -474,6 +476,7 @@ static bool send_pending_packets(struct checker *c)
                 if (entry->last_trap != NULL && entry->last_trap->message != NULL)
                         text_copy(p.message, sizeof(p.message), entry->last_trap->message);
                 p.outcome.failures = entry->outcome.failures;
+                p.outcome.condition = entry->outcome.condition;
                 if (!send_packet(c, &p))
                         return false;
                 entry->start_sent = entry->needs_stop = true;
@@ -526,6 +529,8 @@ static void handle_report(struct checker *c, const struct checker_packet *p)
                 return;
         changed = entry->health.state != p->health.state;
         entry->health = p->health;
+        if (entry->outcome.failures == 0)
+                entry->failing_since = instant_sub(p->probed_at, p->outcome.duration);
         set_outcome(entry, &p->outcome, p->message);
         if (p->outcome.trap_at.us != 0)
                 set_last_trap(entry, p->outcome.trap_at, p->outcome.detail, p->message);
@@ -682,7 +687,7 @@ static int new_check_entry(uint32_t id, const struct config_check *check, struct
         memcpy(entry->check, bytes, (size_t)n);
         entry->check_size = (size_t)n;
         entry->timing_size = common_size;
-        entry->timeout = check->timeout;
+        entry->timeout = config_check_time_limit(check);
         entry->fall = check->fall;
         entry->outcome.reason = REASON_PENDING;
         entry->probed_at = INSTANT_LONG_AGO;
@@ -708,6 +713,7 @@ static int replace_check_entry(struct checker *c, struct checker_entry *entry, s
                 entry->health = old->health;
                 entry->outcome = old->outcome;
                 entry->probed_at = old->probed_at;
+                entry->failing_since = old->failing_since;
                 entry->last_trap = old->last_trap;
                 old->outcome.message = NULL;
                 old->last_trap = NULL;

@@ -29,6 +29,9 @@ struct check_result {
         instant since;            /* When the check entered this state. */
         instant probed_at;        /* Time of the last probe, or INSTANT_LONG_AGO if none has been reported. */
         enum probe_reason reason; /* The reason code of the latest probe, such as a refused connection. */
+        enum check_condition condition;
+        /* When the first of the consecutive failed probes began. Valid while `failures` is not 0. */
+        instant failing_since;
         int detail;    /* A number that goes with `reason`, such as an errno or an HTTP status (reason.h). */
         span duration; /* Duration of the latest probe. */
         instant trap_at;     /* When a passive (`trap`) check last received a result, or zero. */

@@ -21,7 +21,7 @@ struct checker_entry {
         int fall;
         struct check_health health;
         struct probe_outcome outcome; /* Owns its `message` string. */
-        instant probed_at;
+        instant probed_at, failing_since;
         /* The last result sent to a passive (`trap`) check, or NULL. Owns its `message` string. */
         struct probe_outcome *last_trap;
         int failures_to_report; /* Number of consecutive failures that are reported individually. */

@@ -38,6 +38,7 @@ struct probe_result {
          * response. The implementation in the shared object (libcurl, for `http`) must repeat this probe and
          * perform all later ones. */
         bool needs_plugin;
+        bool announces_maintenance; /* The failure is a response that asks clients to come back later. */
 };
 
 /* Formats the details of a result. The arguments may be untrusted, because the text is sanitized with
@@ -77,6 +78,7 @@ struct probe_ops {
         /* Frees whatever the type has kept from earlier probes of a check that is being removed. May be
          * NULL. */
         void (*remove_check)(void *shared, const struct config_check *check);
+        bool runs_alone; /* A check must not have two probes at once. */
 };
 
 /* Starts a non-blocking TCP connection, from `source` unless its family is 0. The socket becomes writable

@@ -35,9 +35,14 @@ void check_health_decode(struct reader *r, struct check_health *health)
                 r->failed = true;
 }
 
+/* The condition shares a byte with the reason, so that the packets keep the layout of earlier releases. After a
+ * package upgrade, the old haven-core can start the new haven-checker. */
+#define CONDITION_SHIFT 5
+static_assert(PROBE_REASON_COUNT <= 1 << CONDITION_SHIFT, "the reason overlaps the condition");
+
 static void encode_outcome(struct writer *w, const struct probe_outcome *o, const char *message)
 {
-        writer_put_u8(w, (uint8_t)o->reason);
+        writer_put_u8(w, (uint8_t)(o->reason | o->condition << CONDITION_SHIFT));
         writer_put_u32(w, (uint32_t)o->detail);
         writer_put_u64(w, (uint64_t)o->duration.us);
         writer_put_u64(w, (uint64_t)o->trap_at.us);
@@ -47,8 +52,9 @@ static void encode_outcome(struct writer *w, const struct probe_outcome *o, cons
 
 static void decode_outcome(struct reader *r, struct probe_outcome *o, char message[static PROBE_MESSAGE_SIZE])
 {
-        uint8_t reason = reader_get_u8(r);
+        unsigned byte = reader_get_u8(r), reason = byte % (1U << CONDITION_SHIFT);
 
+        o->condition = (enum check_condition)(byte >> CONDITION_SHIFT);
         o->reason = (enum probe_reason)reason;
         o->detail = (int)reader_get_u32(r);
         o->duration.us = (int64_t)reader_get_u64(r);
@@ -56,8 +62,8 @@ static void decode_outcome(struct reader *r, struct probe_outcome *o, char messa
         o->failures = (int)reader_get_u32(r);
         reader_get_text(r, message, PROBE_MESSAGE_SIZE);
         if (r->failed || !probe_message_is_valid(message, strlen(message)) || reason >= PROBE_REASON_COUNT ||
-            o->detail < 0 || o->duration.us < 0 || o->trap_at.us < 0 || o->failures < 0 ||
-            o->failures > CONSECUTIVE_FAILURES_MAX)
+            o->condition > CONDITION_MAINTENANCE || o->detail < 0 || o->duration.us < 0 ||
+            o->trap_at.us < 0 || o->failures < 0 || o->failures > CONSECUTIVE_FAILURES_MAX)
                 r->failed = true;
 }
 

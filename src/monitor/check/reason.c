@@ -109,6 +109,10 @@ const char *probe_format_outcome(const struct probe_outcome *o, const char *targ
         char *at = text, *end = text + REASON_TEXT_SIZE;
 
         assert(o->reason < PROBE_REASON_COUNT);
+        if (check_is_stalled(o->condition) && reason_table[o->reason].finding != PROBE_FAILED) {
+                snprintf(text, REASON_TEXT_SIZE, "%.400s: no response to the current probe yet", target);
+                return text;
+        }
         at += snprintf(at, REASON_TEXT_SIZE, "%.400s: %s", target, reason_table[o->reason].text);
         switch (reason_table[o->reason].tail) {
         case SUFFIX_NONE: break;

@@ -42,6 +42,31 @@ enum probe_reason {
 #define PROBE_MESSAGE_SIZE       256     /* Buffer size for the text of a result, including the NUL. */
 #define CONSECUTIVE_FAILURES_MAX 1000000 /* Upper limit of the counter of consecutive failed probes. */
 
+/* What the state of a check does not show. Only a patient check (config/check.h) can be slow, overdue or
+ * stalled. */
+enum check_condition {
+        CONDITION_NORMAL,
+        CONDITION_SLOW, /* The latest response came after `timeout`. */
+        /* The service was prompt, and the current probe has used half of the time until it stalls. The condition
+         * lasts for one more probe, so that another server that became slow at the same time can respond too. */
+        CONDITION_OVERDUE,
+        /* The current probe has waited for so long that a check without patience would be down. */
+        CONDITION_STALLED,
+        CONDITION_UNREACHED,   /* As CONDITION_STALLED, and the probe has not even connected. */
+        CONDITION_MAINTENANCE, /* The service has announced its maintenance, and has time left for it. */
+};
+
+static inline bool check_is_stalled(enum check_condition condition)
+{
+        return condition == CONDITION_STALLED || condition == CONDITION_UNREACHED;
+}
+
+/* Returns whether the service may be hanging, and is therefore no alternative to one that does. */
+static inline bool check_is_overdue(enum check_condition condition)
+{
+        return condition == CONDITION_OVERDUE || check_is_stalled(condition);
+}
+
 struct probe_outcome {
         enum probe_reason reason;
         int detail; /* Its meaning depends on `reason`; 0 if unused. */
@@ -53,6 +78,7 @@ struct probe_outcome {
         /* Consecutive failures, including this one. A probe that could not be performed leaves the count
          * unchanged. */
         int failures;
+        enum check_condition condition;
 };
 
 /* Returns whether a reason means success, failure or no information about the service. */

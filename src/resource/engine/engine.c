@@ -560,6 +560,20 @@ bool engine_is_restarting(const struct engine *e, int group)
         return g->was_fully_started && (g->recovering || g->reloading);
 }
 
+bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at)
+{
+        const struct resource_group *g = group_at(e, group);
+
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
+                if (r->state == RESOURCE_STARTED && instant_before(passed_at, r->external_restart_end) &&
+                    instant_before(instant_sub(instant_now(), r->config.start_timeout),
+                                   r->external_restart_end))
+                        return true;
+        }
+        return false;
+}
+
 bool engine_lacks_usable_data(const struct engine *e, int group)
 {
         const struct resource_group *g = group_at(e, group);

@@ -211,6 +211,9 @@ uint32_t engine_kept_connections(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
  * group in place, or reports ENGINE_FAILED if no restart is allowed. With `keep`, a group that cannot be restarted keeps running instead of failing, and the result is true. */
 bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep);
+/* Returns whether an administrator's restart of a resource explains why a check has not passed since `passed_at`.
+ * After the restart, the resource has its start timeout to become ready. */
+bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at);
 /* Begins to check whether another host answers for the group's virtual IPs (the duplicate address probe).
  * Call this function when the group might soon be started here with `probe`, so that the start does not have
  * to wait for the check. */

@@ -220,6 +220,8 @@ struct resource {
          * nodes to confirm that they are not running it. */
         bool ran_here;
         bool seen_running; /* The cached value of resource_was_seen_running(). */
+        /* When the last restart or reload by an administrator ended; INSTANT_NEVER during one, 0 if there was none. */
+        instant external_restart_end;
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;

@@ -32,13 +32,15 @@ static int run_single_probe(int fd, const struct config_check *check, struct che
         struct checker_packet start = {.type = PACKET_START, .health = check_health_new(instant_now())};
         uint8_t bytes[CHECKER_PACKET_MAX], definition[CHECK_ENCODED_MAX];
         instant trap_end = instant_add(instant_now(), check->timeout);
-        instant end = instant_add(trap_end, span_ms(CHECK_RESULT_GRACE_MS));
+        instant end = instant_add(instant_now(),
+                                  span_add(config_check_time_limit(check), span_ms(CHECK_RESULT_GRACE_MS)));
         bool reported = false;
         size_t common_size;
         int size = config_check_encode(check, definition, &common_size);
 
         if (size < 0)
                 return size;
+        start.outcome.condition = CONDITION_SLOW; /* This prevents reports before the probe has ended. */
         start.check = definition;
         start.check_size = (size_t)size;
         if (send(fd, bytes, checker_packet_encode(&start, bytes), MSG_NOSIGNAL) == -1)
@@ -90,5 +92,5 @@ void cli_format_probe_report(const struct config_check *check, const struct chec
 
         o.message = report->message[0] != '\0' ? report->message : NULL;
         config_check_format_target(check, target);
-        probe_format_outcome(&o, target, check->timeout, text);
+        probe_format_outcome(&o, target, config_check_time_limit(check), text);
 }

@@ -267,6 +267,28 @@ static void saved_configuration_is_identical(void **state)
         }
 }
 
+#define TIMED(timeout)                                                                                       \
+        CLUSTER NODES GROUP "check tcp { address = 10.0.0.9  port = 1 " timeout "} director d {"             \
+                            "pool p { real 10.1.0.1:80 { } check tcp { " timeout                             \
+                            "} } virtual 10.0.0.9:80 { pool = p } } }" WATCH
+
+static void default_timeout_is_saved_and_has_the_same_digest(void **state)
+{
+        struct config *unset = parsed(TIMED("")), *set = parsed(TIMED("timeout = 1s "));
+        char *text = config_reparsable_text(unset);
+        struct config *back = parsed(text);
+
+        assert_true(unset->digest == set->digest && unset->group[0].digest == set->group[0].digest);
+        assert_true(back->group[0].check[0].patient && !set->group[0].check[0].patient);
+        assert_false(unset->watch[0].service[0].check[0].check[0]->patient);
+        assert_int_equal(config_diff(unset, back, stderr), 0);
+        assert_int_equal(config_diff(unset, set, stderr), 2);
+        free(text);
+        config_free(back);
+        config_free(set);
+        config_free(unset);
+}
+
 static void change_that_needs_a_restart_is_refused(void **state)
 {
         struct config *old = parsed(ALL);
@@ -347,6 +369,7 @@ int main(void)
                 cmocka_unit_test(each_change_is_reported_in_one_line),
                 cmocka_unit_test(naming_the_default_times_is_a_change),
                 cmocka_unit_test(saved_configuration_is_identical),
+                cmocka_unit_test(default_timeout_is_saved_and_has_the_same_digest),
                 cmocka_unit_test(change_that_needs_a_restart_is_refused),
                 cmocka_unit_test(secrets_are_masked),
                 cmocka_unit_test(secrets_among_options_are_hidden),

@@ -175,7 +175,8 @@ static void a_command_gets_its_host_once(void **state)
 static void suspicious_settings_cause_warnings(void **state)
 {
         static const char *const cases[][2] = {
-                {"check smtp { address = 10.0.0.9 }", "greeting takes longer than 1s"},
+                {"check smtp { address = 10.0.0.9 }", NULL},
+                {"check smtp { address = 10.0.0.9  timeout = 1s }", "greeting takes longer than 1s"},
                 {"check smtp { address = 10.0.0.9  interval = 30s  timeout = 10s }", NULL},
                 {"check tls { address = 10.0.0.9  verify = yes }", "server-name"},
                 {"check tls { address = 10.0.0.9  verify = yes  server-name = a.example }", NULL},

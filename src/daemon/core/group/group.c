@@ -296,6 +296,16 @@ static void log_check_change(struct core *core, int group, int check, bool up, c
                        core->config->group[group].name, alert, text);
 }
 
+/* Returns the mask of the group's checks whose failure restarts nothing. */
+static uint8_t get_passive_checks(const struct config_group *g)
+{
+        unsigned mask = 0;
+
+        for (size_t i = 0; i < g->check_count; i++)
+                mask |= (unsigned)(g->check[i].everywhere || g->check[i].report_only) << i;
+        return (uint8_t)mask;
+}
+
 enum engine_check_result core_get_group_check_result(void *user, const char *group)
 {
         struct core *core = user;
@@ -306,10 +316,10 @@ enum engine_check_result core_get_group_check_result(void *user, const char *gro
 
         for (size_t i = 0; g >= 0 && i < core->config->group[g].check_count; i++) {
                 uint32_t id = core->config->group[g].check[i].id;
-                if (core->config->group[g].check[i].everywhere)
+                if (get_passive_checks(&core->config->group[g]) & 1U << i)
                         continue;
                 bool known = core->checker && checker_get_result(core->checker, id, &result, text);
-                if (known && result.state == CHECK_STATE_DOWN)
+                if (known && (result.state == CHECK_STATE_DOWN || check_is_stalled(result.condition)))
                         return ENGINE_CHECKS_FAIL;
                 if (!known || result.state != CHECK_STATE_UP)
                         all = ENGINE_CHECKS_UNKNOWN;
@@ -349,6 +359,46 @@ static void on_check_down(struct core *core, int group, uint8_t check_bit, const
                 set_tolerated_checks(core, group, r->tolerated_checks | check_bit, text);
 }
 
+/* Returns why a check that is down needs no remedy yet, or NULL. */
+static const char *find_excuse(const struct core *core, int group, const struct config_check *check,
+                               const struct check_result *result)
+{
+        const struct cluster_group *g = &core->settings->group[group];
+        /* The last success was up to an interval before the first failure, which can have started late. */
+        instant passed_at = instant_sub(result->failing_since, span_add(check->interval, span_ms(500)));
+
+        if (result->condition == CONDITION_MAINTENANCE && !core->started[group].verification.is_trial)
+                return "haven waits up to 10 min for the maintenance to end";
+        for (uint64_t left = 1ULL << group | g->with | g->with_everywhere | g->after; left; left &= left - 1)
+                if (engine_restart_explains_failure(core->engine, __builtin_ctzll(left), passed_at))
+                        return "haven waits, because a service was restarted outside of haven";
+        return NULL;
+}
+
+/* Returns whether the result needs a reaction: the state has changed and is not excused, or the check still fails
+ * after its excuse has ended. */
+static bool needs_reaction(struct core *core, int group, const struct config_check *check,
+                           const struct check_result *result)
+{
+        const struct config_group *g = &core->config->group[group];
+        uint8_t *excused = &core->started[group].excused_checks, bit = (uint8_t)(1U << (check - g->check));
+        bool is_down = result->state == CHECK_STATE_DOWN, was_excused = *excused & bit;
+        const char *excuse = is_down ? find_excuse(core, group, check, result) : NULL;
+        char text[CLUSTER_TEXT_SIZE];
+
+        if (!excuse && is_down && was_excused && result->failures == 0)
+                return false; /* The check is about to come up. */
+        *excused = excuse ? *excused | bit : *excused & (uint8_t)~bit;
+        if (excuse && !was_excused) {
+                text_format(text, sizeof(text), "check %s: %s; %s", check->name, result->text, excuse);
+                core_log_event(core, "check-down", CODE_CHECK_FAILED, g->name, 0, text);
+        }
+        /* The checker knows when maintenance ends. The other excuse must be tested after each probe. */
+        if (excuse && result->condition != CONDITION_MAINTENANCE)
+                checker_report_each_failure(core->checker, check->id, UINT16_MAX);
+        return !excuse && (result->changed || (is_down && was_excused));
+}
+
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
@@ -363,17 +413,22 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         if (core_health_on_check_result(core, id, result))
                 return;
         check = find_check(core->config, id, &group);
-        if (!check || !result->changed)
+        if (!check)
                 return;
         const struct config_group *g = &core->config->group[group];
+        if (g->everywhere && (result->changed || result->condition != CONDITION_NORMAL))
+                engine_announce_addresses(core->engine, group);
+        if (!needs_reaction(core, group, check, result))
+                return;
         uint8_t bit = (uint8_t)(1U << (check - g->check));
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         if (check->everywhere) {
-                core_health_on_everywhere_check(core, group, result->state, text);
+                if (result->state != CHECK_STATE_UNKNOWN)
+                        log_check_change(core, group, (int)(check - g->check),
+                                         result->state == CHECK_STATE_UP, text);
+                core_health_update_local_services(core);
                 return;
         }
-        if (g->everywhere)
-                engine_announce_addresses(core->engine, group);
         switch (result->state) {
         case CHECK_STATE_UNKNOWN:
                 core_log_event(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text);
@@ -393,6 +448,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                         break;
                 }
                 log_check_change(core, group, (int)(check - g->check), false, text);
+                if (check->report_only)
+                        break;
                 /* A check is expected to fail during a restart, and begins again afterwards. */
                 if (!engine_is_restarting(core->engine, group))
                         core_verification_on_failure(core, group);
@@ -531,7 +588,9 @@ static const char *event_kind_of_resource(enum resource_type_id kind)
 static void log_resource_failure(struct core *core, const struct engine_report *r)
 {
         bool *missed = &core->started[r->group].down_alerted;
-        bool changed = !*missed && !core->started[r->group].down_checks &&
+        bool changed = !*missed &&
+                       !(core->started[r->group].down_checks &
+                         ~get_passive_checks(&core->config->group[r->group])) &&
                        !engine_in_maintenance(core->engine, r->group);
 
         *missed |= changed;
@@ -589,7 +648,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 core->started[r->group].restarted = false;
                 start_group_checks(core, r->group);
                 core->started[r->group].down_alerted = false;
-                core->started[r->group].down_checks = 0;
+                core->started[r->group].down_checks &= get_passive_checks(&core->config->group[r->group]);
                 core_verification_update(core); /* No heartbeat may show the start with an older result. */
                 post_group_event(core, r, CLUSTER_EV_STARTED, core->started[r->group].failed_in_start);
                 break;

@@ -243,18 +243,34 @@ bool core_health_runs_check_everywhere(const struct core *core, int group, const
         return check->everywhere && core_group_has_node(g, core->self);
 }
 
-static bool is_check_lacking(struct core *core, const struct config_check *check, bool runs_group,
+/* Returns whether a check that runs on several nodes ranks this one lower. If all nodes become slow together, the
+ * others are overdue before the one that runs the group stalls, so the group stays. */
+static bool is_check_obstacle(const struct check_result *result, bool is_excused, bool runs_group)
+{
+        if (result->state == CHECK_STATE_DOWN)
+                return !(is_excused && runs_group);
+        return runs_group ? check_is_stalled(result->condition) : check_is_overdue(result->condition);
+}
+
+static bool is_check_lacking(struct core *core, int group, size_t i, bool runs_group,
                              char text[static CLUSTER_TEXT_SIZE])
 {
+        const struct config_check *check = &core->config->group[group].check[i];
         char why[REASON_TEXT_SIZE] = "";
         struct check_result result = {.state = CHECK_STATE_UNKNOWN};
 
+        if (check->report_only)
+                return false;
         if (core->checker)
                 (void)checker_get_result(core->checker, check->id, &result, why);
         bool is_down = result.state == CHECK_STATE_DOWN;
         text_format(text, CLUSTER_TEXT_SIZE, "check %s %s%s", check->name,
-                    is_down ? "is down: " : "has not passed yet", is_down ? why : "");
-        return is_down || (result.state == CHECK_STATE_UNKNOWN && !runs_group && check->type != CHECK_TRAP);
+                    is_down                          ? "is down: "
+                    : result.state == CHECK_STATE_UP ? "is overdue"
+                                                     : "has not passed yet",
+                    is_down ? why : "");
+        return is_check_obstacle(&result, core->started[group].excused_checks & 1U << i, runs_group) ||
+               (result.state == CHECK_STATE_UNKNOWN && !runs_group && check->type != CHECK_TRAP);
 }
 
 static bool is_instance_lacking(struct core *core, int group, bool runs_dependent,
@@ -270,7 +286,7 @@ static bool is_instance_lacking(struct core *core, int group, bool runs_dependen
             engine_is_restarting(core->engine, group))
                 return true;
         for (size_t i = 0; i < g->check_count; i++)
-                if (is_check_lacking(core, &g->check[i], runs_dependent, text))
+                if (is_check_lacking(core, group, i, runs_dependent, text))
                         return true;
         return false;
 }
@@ -284,7 +300,7 @@ static bool is_local_service_lacking(struct core *core, int group, char text[sta
 
         for (size_t i = 0; i < g->check_count; i++)
                 if (core_health_runs_check_everywhere(core, group, &g->check[i]) &&
-                    is_check_lacking(core, &g->check[i], runs, text))
+                    is_check_lacking(core, group, i, runs, text))
                         return true;
         if (needed)
                 needed &= ~placement_stopped_groups(core->settings, cluster_document(core->cluster));
@@ -304,21 +320,6 @@ void core_health_update_local_services(struct core *core)
                 core_set_obstacle(core, g, OBSTACLE_LOCAL_SERVICE, lacks,
                                   lacks ? text : "the group's service works on this node");
         }
-}
-
-void core_health_on_everywhere_check(struct core *core, int group, enum check_state state, const char *text)
-{
-        bool is_down = state == CHECK_STATE_DOWN;
-
-        if (state != CHECK_STATE_UNKNOWN)
-                core_log_event(core, is_down ? "check-down" : "check-up",
-                               is_down ? CODE_CHECK_FAILED : CODE_CHECK_PASSED,
-                               core->config->group[group].name,
-                               is_down                                                  ? ALERT_DOWN
-                               : core_has_obstacle(core, group, OBSTACLE_LOCAL_SERVICE) ? ALERT_UP
-                                                                                        : 0,
-                               text);
-        core_health_update_local_services(core);
 }
 
 bool core_start_check(struct core *core, const char *section, const char *name,
@@ -359,17 +360,22 @@ void core_health_update(struct core *core)
 static void evaluate_node_checks(struct core *core, const char *text)
 {
         const struct config_node *n = &core->config->node[core->self];
-        char why[REASON_TEXT_SIZE], failure[CLUSTER_TEXT_SIZE] = "";
+        char why[REASON_TEXT_SIZE];
+        char failure[2][CLUSTER_TEXT_SIZE] = {
+                ""}; /* for a group that runs elsewhere, and for one that runs here */
         struct check_result result;
         int penalty = 0;
 
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
-                if (!checker_get_result(core->checker, n->check[i].id, &result, why) ||
-                    result.state != CHECK_STATE_DOWN)
+                if (!checker_get_result(core->checker, n->check[i].id, &result, why))
                         continue;
-                penalty += n->check[i].penalty;
-                if (n->check[i].penalty == 0 && !failure[0])
-                        text_format(failure, sizeof(failure), "check %s: %s", n->check[i].name, why);
+                bool is_excused = result.condition == CONDITION_MAINTENANCE;
+                penalty += result.state == CHECK_STATE_DOWN && !is_excused ? n->check[i].penalty : 0;
+                for (int runs = 0; runs < 2 && n->check[i].penalty == 0; runs++)
+                        if (!failure[runs][0] && is_check_obstacle(&result, is_excused, runs))
+                                text_format(
+                                        failure[runs], CLUSTER_TEXT_SIZE, "check %s: %s", n->check[i].name,
+                                        result.state != CHECK_STATE_DOWN ? "its response is overdue" : why);
         }
         penalty = penalty > UINT16_MAX ? UINT16_MAX : penalty;
         if (penalty != core->penalty) {
@@ -378,10 +384,12 @@ static void evaluate_node_checks(struct core *core, const char *text)
                                                                   .penalty = core->penalty,
                                                                   .text = text});
         }
-        for (int g = 0; g < (int)core->config->group_count; g++)
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                const char *cause = failure[runs_colocated_group(core, g)];
                 core_set_obstacle(core, g, OBSTACLE_NODE_CHECK,
-                                  failure[0] && core_group_has_node(&core->config->group[g], core->self),
-                                  failure[0] ? failure : text);
+                                  cause[0] && core_group_has_node(&core->config->group[g], core->self),
+                                  cause[0] ? cause : text);
+        }
 }
 
 bool core_health_on_check_result(struct core *core, uint32_t id, const struct check_result *result)

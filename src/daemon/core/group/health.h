@@ -35,7 +35,6 @@ void core_health_update(struct core *core);
  * up, or the local instance of a group in its `with` setting. */
 void core_health_update_local_services(struct core *core);
 bool core_health_runs_check_everywhere(const struct core *core, int group, const struct config_check *check);
-void core_health_on_everywhere_check(struct core *core, int group, enum check_state state, const char *text);
 /* Starts a check of the section `section name`. Logs an error and returns false if that fails. */
 bool core_start_check(struct core *core, const char *section, const char *name,
                       const struct config_check *check);

@@ -86,7 +86,7 @@ static bool have_checks_passed(struct core *core, int group)
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
                 if (gives_prompt_result(&g->check[i]) && !g->check[i].everywhere &&
-                    !(r->passed_checks & 1U << i))
+                    !g->check[i].report_only && !(r->passed_checks & 1U << i))
                         return false;
         return !r->verification.has_failed ||
                core_get_group_check_result(core, g->name) != ENGINE_CHECKS_FAIL;

@@ -337,12 +337,15 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
                 if (!(holds || g->check[i].everywhere) ||
                     !checker_get_result(core->checker, g->check[i].id, &result, text))
                         continue;
+                text_format(object, sizeof(object), "check %s", g->check[i].name);
+                if (result.state == CHECK_STATE_UP && result.condition == CONDITION_SLOW)
+                        problem_raise(&about, &problem_check_slow, "check %s of %s is slow: %s",
+                                      g->check[i].name, g->name, text);
                 /* A restart of the group also restarts its checks, but is no recovery until they pass. */
                 if (result.state == CHECK_STATE_UNKNOWN && core->started[group].down_checks & 1U << i)
                         text_copy(text, sizeof(text), "it has not passed since the group was restarted");
                 else if (result.state != CHECK_STATE_DOWN)
                         continue;
-                text_format(object, sizeof(object), "check %s", g->check[i].name);
                 struct problem *p =
                         problem_raise(&about, &problem_group_check_down, "check %s of %s is down: %s",
                                       g->check[i].name, g->name, text);
@@ -350,7 +353,10 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
                     cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self,
                                                 to->now) != GROUP_STARTED)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
-                const char *remedy = remedy_for_failed_check(result.reason);
+                const char *remedy =
+                        core->started[group].excused_checks & 1U << i
+                                ? "wait for the maintenance or the restart of the service to end; haven acts if it takes too long"
+                                : remedy_for_failed_check(result.reason);
                 if (remedy)
                         problem_set_remedy(p, "%s", remedy);
         }

@@ -140,14 +140,18 @@ static void raise_node_check_problems(const struct core *core, const struct prob
 
         about.object = object;
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
-                if (!checker_get_result(core->checker, n->check[i].id, &result, text) ||
-                    result.state != CHECK_STATE_DOWN)
+                if (!checker_get_result(core->checker, n->check[i].id, &result, text))
                         continue;
                 text_format(object, sizeof(object), "check %s", n->check[i].name);
+                if (result.state == CHECK_STATE_UP && result.condition == CONDITION_SLOW)
+                        problem_raise(&about, &problem_check_slow, "check %s of %s is slow: %s",
+                                      n->check[i].name, n->name, text);
+                if (result.state != CHECK_STATE_DOWN)
+                        continue;
                 struct problem *p =
                         problem_raise(&about, &problem_node_check_down, "check %s of %s is down: %s",
                                       n->check[i].name, n->name, text);
-                if (n->check[i].penalty > 0) {
+                if (n->check[i].penalty > 0 || result.condition == CONDITION_MAINTENANCE) {
                         p->severity = SEVERITY_WARNING;
                         p->disqualifies = false;
                 }

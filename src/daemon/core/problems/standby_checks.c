@@ -154,7 +154,8 @@ void core_raise_standby_check_problems(struct core *core, const struct problem_s
                         if (wanted.digest != running->digest || !contains(running->id, running->count, id))
                                 start_check(core, id, check);
                         else if (checker_get_result(core->checker, id, &result, text) &&
-                                 result.state == CHECK_STATE_DOWN)
+                                 result.state == CHECK_STATE_DOWN &&
+                                 result.condition != CONDITION_MAINTENANCE)
                                 raise_failed_check(core, to, g, check, type, text);
                 }
         for (size_t i = 0; core->checker && i < running->count; i++)

@@ -257,6 +257,7 @@ static bool handle_start_packet(struct runner *r, const struct checker_packet *p
         l->health = p->health;
         l->failures_to_report = p->failures_to_report;
         l->outcome.failures = p->outcome.failures;
+        l->outcome.condition = p->outcome.condition;
         l->outcome.reason = REASON_PENDING; /* Makes the first result count as a change. */
         l->phase = old == NULL ? runner_probe_offset_in_interval(r->started++) : old->phase;
         runner_free_check(old);

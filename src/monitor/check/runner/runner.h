@@ -1,7 +1,7 @@
 /* The scheduler of haven-checker, which runs each check independently of the others.
  *
  * First probes are spread over the first second, and later ones over the whole interval. If a probe is still
- * running when the next one is due, the next one is skipped. The runner communicates with haven-core over
+ * running when the next one is due, the next one is skipped; see also `second_probe`. The runner communicates with haven-core over
  * `fd` (protocol.h). While haven-core is not reading, each check keeps only its latest report. */
 #pragma once
 
@@ -51,7 +51,6 @@ struct runner {
 /* The addresses of a host that has several. They are tried in turn until one accepts the connection. */
 struct host_addresses {
         size_t next, count;
-        uint64_t deadline_ms; /* Timeout of the whole probe, on the uv_now() clock. */
         struct ip ip[LOOKUP_ADDRESSES_MAX];
 };
 
@@ -74,6 +73,13 @@ struct scheduled_check {
         uint64_t deadline_ms;
         uint64_t stalled_ms; /* The runner's `stalled_ms` when the probe began. */
         bool repeated; /* The previous probe failed while this process was paused, and is being repeated. */
+        uint64_t timeout_ms; /* When the whole probe times out, on the uv_now() clock. */
+        bool may_stall;      /* The probe is patient, and the service has been prompt so far. */
+        bool confirming; /* The previous probe has used up the check's patience, so this one has only `timeout`. */
+        /* A second attempt beside an overdue probe, or NULL. Its success shows that only one request is stuck. */
+        struct probe *second_probe;
+        bool tried_twice;
+        int maintenance_left;             /* Other failures that it takes to end CONDITION_MAINTENANCE. */
         struct probe *probe;              /* The probe in progress, or NULL. */
         struct host_lookup *lookup;       /* The host name lookup that precedes the probe, or NULL. */
         struct host_addresses *addresses; /* Set while one of several addresses is being tried. */

@@ -21,6 +21,9 @@
 /* Delay before a probe is repeated because this process was paused during it. The delay is long enough for an
  * aborted check command to have been killed. */
 #define STALL_RETRY_DELAY_MS 1500
+/* Delay before the probe that confirms a timeout, in which an aborted check command can exit. */
+#define CONFIRMATION_DELAY_MS 250
+#define MAINTENANCE_MAX       span_s(600) /* How long a check may be down for announced maintenance. */
 
 /* Returns `n` with its bits reversed, which is the van der Corput sequence: as fractions of 2^32, the results
  * are 0, 1/2, 1/4, 3/4, 1/8 and so on. However many checks there are, their offsets are therefore spread
@@ -122,26 +125,66 @@ static void update_failure_count(struct scheduled_check *sc, enum probe_status f
 }
 
 /* Returns true if the probe's result must be discarded and the probe repeated. That is the case if the probe
- * failed while this process was paused for at least a quarter of the timeout. The pause may have caused the
+ * failed while this process was paused for a quarter of the timeout, and of the probe's duration. The pause may have caused the
  * failure: the service may have responded in time and then closed the connection. A probe is repeated only
  * once, so that a machine that pauses constantly still produces results. */
-static bool should_retry_after_stall(struct scheduled_check *sc, enum probe_status finding)
+static bool should_retry_after_stall(struct scheduled_check *sc, enum probe_status finding, span took)
 {
         uint64_t lost = runner_stalled_ms(sc->runner) - sc->stalled_ms;
 
         sc->repeated = finding == PROBE_FAILED && !sc->repeated &&
-                       lost * WAKEUPS_PER_TIMEOUT >= to_nonzero_ms(sc->check.timeout);
+                       lost * WAKEUPS_PER_TIMEOUT >= to_nonzero_ms(span_max(sc->check.timeout, took));
         return sc->repeated;
 }
 
-static void schedule_retry_after_stall(struct scheduled_check *sc)
+static void schedule_extra_probe(struct scheduled_check *sc, uint64_t delay_ms)
 {
         uint64_t interval = to_nonzero_ms(sc->check.interval);
 
-        sc->start_ms = uv_now(sc->runner->loop) +
-                       (interval < STALL_RETRY_DELAY_MS ? interval : STALL_RETRY_DELAY_MS);
+        sc->start_ms = uv_now(sc->runner->loop) + (interval < delay_ms ? interval : delay_ms);
         sc->on_schedule = false;
         timer_heap_reschedule(&sc->runner->timers, &sc->timer, sc->start_ms, latest_start_time(sc));
+}
+
+/* Aborts the probe, if there is one, and discards its result. */
+static void drop_probe(struct scheduled_check *sc, struct probe **probe)
+{
+        if (*probe != NULL)
+                sc->backend->ops->abort(*probe, &(struct probe_result){0});
+        *probe = NULL;
+}
+
+/* Returns how many results a probe counts for. A patient probe also counts for those that were skipped during
+ * it, so that patience is granted once, and not `fall` times. One request alone never makes a check down. */
+static int weigh_probe(const struct scheduled_check *sc, enum probe_status finding, bool timed_out, span took)
+{
+        int64_t n = timed_out ? config_check_time_limit(&sc->check).us : took.us;
+        int most = finding == PROBE_SUCCEEDED     ? sc->check.rise
+                   : timed_out && sc->tried_twice ? sc->check.fall
+                                                  : sc->check.fall - 1 - sc->outcome.failures;
+
+        n /= span_min(sc->check.quick, sc->check.interval).us;
+        if (!sc->check.patient || sc->confirming || finding == PROBE_INCONCLUSIVE || n < 1 || most < 1)
+                return 1;
+        return n < most ? (int)n : most;
+}
+
+/* Returns the check's condition after a probe whose result has been counted. */
+static enum check_condition next_condition(const struct scheduled_check *sc, bool timed_out)
+{
+        enum check_condition before = sc->outcome.condition;
+
+        if (sc->maintenance_left > 0 &&
+            (sc->health.state != CHECK_STATE_DOWN ||
+             instant_before(sc->probed_at, instant_add(sc->health.since, MAINTENANCE_MAX))))
+                return CONDITION_MAINTENANCE;
+        if (!sc->check.patient)
+                return CONDITION_NORMAL;
+        if (timed_out)
+                return before == CONDITION_MAINTENANCE ? CONDITION_NORMAL : before;
+        if (sc->outcome.duration.us <= sc->check.timeout.us)
+                return CONDITION_NORMAL;
+        return sc->may_stall && before != CONDITION_NORMAL ? CONDITION_OVERDUE : CONDITION_SLOW;
 }
 
 static void handle_probe_result(struct scheduled_check *sc, const struct probe_result *result)
@@ -150,27 +193,46 @@ static void handle_probe_result(struct scheduled_check *sc, const struct probe_r
         /* Replace a negative value with 0. The value can come from an untrusted server, and haven-core
          * rejects a report with a negative `detail`. */
         int detail = result->detail > 0 ? result->detail : 0;
-        bool changed;
+        bool changed = false;
+        bool timed_out = finding == PROBE_FAILED && uv_now(sc->runner->loop) >= sc->timeout_ms;
+        span took = span_between(sc->started_at, runner_now(sc->runner));
+        enum check_condition before = sc->outcome.condition;
 
         sc->probe = NULL;
+        drop_probe(sc, &sc->second_probe);
         free(sc->addresses);
         sc->addresses = NULL;
-        if (should_retry_after_stall(sc, finding)) {
-                schedule_retry_after_stall(sc);
+        if (should_retry_after_stall(sc, finding, sc->check.patient ? took : SPAN_ZERO)) {
+                schedule_extra_probe(sc, STALL_RETRY_DELAY_MS);
                 return;
         }
         sc->probed_at = runner_now(sc->runner);
-        changed = check_health_update(&sc->health, sc->check.rise, sc->check.fall, finding, sc->probed_at);
+        for (int n = weigh_probe(sc, finding, timed_out, took); n > 0; n--) {
+                changed |= check_health_update(&sc->health, sc->check.rise, sc->check.fall, finding,
+                                               sc->probed_at);
+                update_failure_count(sc, finding);
+                sc->maintenance_left -= finding == PROBE_FAILED && sc->maintenance_left > 0;
+        }
+        if (result->announces_maintenance)
+                sc->maintenance_left = sc->check.fall;
+        else if (finding == PROBE_SUCCEEDED && sc->health.state == CHECK_STATE_UP)
+                sc->maintenance_left = 0;
         changed |= result->reason != sc->outcome.reason || detail != sc->outcome.detail ||
                    result->trap_at.us != sc->outcome.trap_at.us ||
                    sc->health.inconclusive_count == sc->check.fall;
-        update_failure_count(sc, finding);
         set_outcome_message(sc, result->message);
         sc->outcome.reason = result->reason;
         sc->outcome.detail = detail;
         sc->outcome.trap_at = result->trap_at;
-        sc->outcome.duration = span_between(sc->started_at, sc->probed_at);
-        runner_report_result(sc, changed);
+        sc->outcome.duration = took;
+        sc->outcome.condition = next_condition(sc, timed_out);
+        runner_report_result(sc, changed || sc->outcome.condition != before);
+        sc->confirming = sc->check.patient && timed_out && !sc->confirming &&
+                         sc->health.state != CHECK_STATE_DOWN && sc->check.quick.us <= CHECK_PATIENCE.us;
+        if (sc->confirming) {
+                schedule_extra_probe(sc, CONFIRMATION_DELAY_MS);
+                return;
+        }
         choose_next_probe_time(sc);
         timer_heap_reschedule(&sc->runner->timers, &sc->timer, sc->start_ms, latest_start_time(sc));
 }
@@ -246,16 +308,17 @@ static void set_probe_deadline(struct scheduled_check *sc, uint64_t end)
         timer_heap_reschedule(&sc->runner->timers, &sc->timer, at, at);
 }
 
-/* Starts a probe of the host's next address. The remaining time is divided equally among the addresses that
- * have not been tried yet, and this address must connect within its share. */
+/* Starts a probe of the host's next address. The remaining time, but no more than `timeout`, is divided equally
+ * among the addresses that have not been tried yet. All but the last one must connect within their share. */
 static int probe_next_address(struct scheduled_check *sc)
 {
         struct host_addresses *a = sc->addresses;
-        uint64_t now = uv_now(sc->runner->loop), end = a->deadline_ms;
+        uint64_t now = uv_now(sc->runner->loop), end = sc->timeout_ms,
+                 most = to_nonzero_ms(sc->check.timeout);
 
         sc->check.ip = a->ip[a->next++];
-        if (now < end && sc->backend->ops->is_connecting != NULL)
-                end = now + (end - now) / (a->count - a->next + 1);
+        if (now < end && a->next < a->count && sc->backend->ops->is_connecting != NULL)
+                end = now + (end - now < most ? end - now : most) / (a->count - a->next + 1);
         set_probe_deadline(sc, end);
         return start_backend_probe(sc);
 }
@@ -292,6 +355,7 @@ static void on_probe_done(void *user, const struct probe_result *result)
                         handle_probe_result(sc, result);
                 return;
         }
+        drop_probe(sc, &sc->second_probe);
         e = switch_to_plugin_backend(sc);
         if (e == 0)
                 e = start_backend_probe(sc); /* Retry within the remaining timeout. */
@@ -319,17 +383,13 @@ static void abort_timed_out_probe(struct scheduled_check *sc)
  * the rest of the timeout. */
 static void handle_probe_deadline(struct scheduled_check *sc)
 {
-        struct host_addresses *a = sc->addresses;
-
-        if (a == NULL || uv_now(sc->runner->loop) >= a->deadline_ms) {
+        if (uv_now(sc->runner->loop) >= sc->timeout_ms) {
                 abort_timed_out_probe(sc);
         } else if (sc->backend->ops->is_connecting != NULL && sc->backend->ops->is_connecting(sc->probe)) {
-                struct probe_result unwanted = {0};
-
-                sc->backend->ops->abort(sc->probe, &unwanted);
+                drop_probe(sc, &sc->probe);
                 on_probe_done(sc, &(struct probe_result){.reason = REASON_CONNECT_TIMEOUT});
         } else {
-                set_probe_deadline(sc, a->deadline_ms);
+                set_probe_deadline(sc, sc->timeout_ms);
         }
 }
 
@@ -352,7 +412,6 @@ static void on_host_resolved(void *user, const struct ip *ip, size_t count,
                 e = start_backend_probe(sc);
         } else {
                 sc->addresses->count = count;
-                sc->addresses->deadline_ms = sc->deadline_ms;
                 memcpy(sc->addresses->ip, ip, count * sizeof(*ip));
                 e = probe_next_address(sc);
         }
@@ -371,19 +430,23 @@ static int start_host_lookup(struct scheduled_check *sc)
                         return e;
         }
         assert(r->resolver != NULL);
-        return r->resolver->start(r->loop, sc->check.host, sc->check.source.family, sc->check.timeout,
-                                  on_host_resolved, sc, &sc->lookup);
+        return r->resolver->start(r->loop, sc->check.host, sc->check.source.family,
+                                  config_check_time_limit(&sc->check), on_host_resolved, sc, &sc->lookup);
 }
 
 static void start_probe(struct scheduled_check *sc)
 {
         struct runner *r = sc->runner;
-        uint64_t end = uv_now(r->loop) + (uint64_t)span_to_ms(sc->check.timeout);
+        span limit = sc->confirming ? sc->check.timeout : config_check_time_limit(&sc->check);
         int e = ensure_probe_backend_loaded(sc);
 
         sc->started_at = runner_now(r);
         sc->stalled_ms = runner_stalled_ms(r);
-        set_probe_deadline(sc, end);
+        sc->timeout_ms = uv_now(r->loop) + (uint64_t)span_to_ms(limit);
+        sc->may_stall = sc->check.patient && sc->outcome.condition == CONDITION_NORMAL &&
+                        sc->health.state != CHECK_STATE_DOWN;
+        sc->tried_twice = false;
+        set_probe_deadline(sc, sc->timeout_ms);
         if (e == 0)
                 e = sc->check.host != NULL ? start_host_lookup(sc) : start_backend_probe(sc);
         if (e != 0)
@@ -400,26 +463,65 @@ void runner_restore_trap(struct scheduled_check *sc, const struct checker_packet
         sc->backend->ops->restore(sc->backend->shared, &sc->check, &past);
 }
 
+static void on_second_probe_done(void *user, const struct probe_result *result)
+{
+        struct scheduled_check *sc = user;
+
+        sc->second_probe = NULL;
+        if (result->needs_plugin || reason_to_probe_status(result->reason) != PROBE_SUCCEEDED)
+                return;
+        drop_probe(sc, &sc->probe);
+        handle_probe_result(sc, result);
+}
+
+/* Reports a patient probe as overdue and then as stalled, which lets haven-core prefer a healthy alternative.
+ * It stalls when `fall` probes without patience would have timed out. */
+static void watch_patient_probe(struct scheduled_check *sc)
+{
+        struct runner *r = sc->runner;
+        const struct probe_ops *ops = sc->backend->ops;
+        int64_t timeout = sc->check.timeout.us, quick = span_min(sc->check.quick, sc->check.interval).us;
+        int64_t stall = timeout + (sc->check.fall - 1) * (timeout / quick + 1) * quick;
+        int64_t waited = span_between(sc->started_at, runner_now(r)).us -
+                         (int64_t)(runner_stalled_ms(r) - sc->stalled_ms) * 1000;
+
+        if (sc->outcome.condition == CONDITION_NORMAL && waited >= timeout && waited >= stall / 2) {
+                sc->outcome.condition = CONDITION_OVERDUE;
+                sc->tried_twice = sc->probe != NULL && !ops->runs_alone &&
+                                  ops->start(sc->backend->shared, &r->context, &sc->check,
+                                             on_second_probe_done, sc, &sc->second_probe) == 0;
+        } else if (sc->outcome.condition == CONDITION_OVERDUE && waited >= stall) {
+                bool unreached =
+                        sc->probe != NULL && ops->is_connecting != NULL && ops->is_connecting(sc->probe);
+                sc->outcome.condition = unreached ? CONDITION_UNREACHED : CONDITION_STALLED;
+        } else {
+                return;
+        }
+        sc->probed_at = runner_now(r);
+        runner_report_result(sc, true);
+}
+
 void runner_handle_check_timer(struct scheduled_check *sc)
 {
-        if (sc->probe == NULL && sc->lookup == NULL)
+        if (sc->probe == NULL && sc->lookup == NULL) {
                 start_probe(sc);
-        else if (uv_now(sc->runner->loop) < sc->deadline_ms)
+        } else if (uv_now(sc->runner->loop) < sc->deadline_ms) {
+                if (sc->may_stall)
+                        watch_patient_probe(sc);
                 set_probe_deadline(sc, sc->deadline_ms);
-        else
+        } else {
                 handle_probe_deadline(sc);
+        }
 }
 
 void runner_free_check(struct scheduled_check *sc)
 {
-        struct probe_result unwanted = {0};
-
         if (sc == NULL)
                 return;
         if (sc->lookup != NULL)
                 sc->runner->resolver->cancel(sc->lookup);
-        if (sc->probe != NULL)
-                sc->backend->ops->abort(sc->probe, &unwanted);
+        drop_probe(sc, &sc->probe);
+        drop_probe(sc, &sc->second_probe);
         if (sc->backend != NULL && sc->backend->ops->remove_check != NULL)
                 sc->backend->ops->remove_check(sc->backend->shared, &sc->check);
         timer_heap_remove(&sc->runner->timers, &sc->timer);

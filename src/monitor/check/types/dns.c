@@ -240,7 +240,7 @@ static int open_resolver_channel(struct probe *p, uv_loop_t *loop)
         const struct config_check *c = p->check;
         struct ares_options o = {.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_NOCHECKRESP,
                                  .tries = QUERY_ATTEMPTS,
-                                 .timeout = (int)span_to_ms(c->timeout) / QUERY_ATTEMPTS + 1,
+                                 .timeout = (int)span_to_ms(config_check_time_limit(c)) / QUERY_ATTEMPTS + 1,
                                  .lookups = (char *)"b"};
         uint32_t source4;
         int r = dns_loop_open(&p->ares, loop, &o,

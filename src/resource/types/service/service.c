@@ -6,7 +6,8 @@
  * haven keeps the unit frozen, the query is repeated every second.
  *
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
- * come back, and has recovered once it stays up for a while. */
+ * come back, and has recovered once it stays up for a while. An operator's restart also gets `stop-timeout`, and
+ * excuses the group's health checks. */
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/parse.h"
@@ -49,6 +50,7 @@ struct service_resource {
         int shutdown_lock_fd;
         /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
         bool external_job_seen;
+        bool crashed; /* systemd has restarted the unit by itself (Restart=) since the unit was last stable. */
         bool running; /* At the last query, the unit was a service with a running process. */
         /* At the last query, the unit had died while it was frozen, and systemd refused every job for it. */
         bool stuck;
@@ -260,7 +262,8 @@ static void acquire_shutdown_lock(struct service_resource *s)
 static void reset_operation_state(struct service_resource *s)
 {
         loop_timer_cancel(s->retry_timer);
-        s->command_sent = s->stopped_externally = s->external_job_seen = false;
+        s->command_sent = s->stopped_externally = s->external_job_seen = s->crashed = false;
+        s->r.external_restart_end = INSTANT_LONG_AGO;
         s->stop_error[0] = '\0';
         s->unstable_since = INSTANT_LONG_AGO;
 }
@@ -454,6 +457,21 @@ static span required_stable_uptime(const struct resource *r)
         return span_min(REQUIRED_STABLE_UPTIME_MAX, span_us(r->config.start_timeout.us / 4));
 }
 
+/* Records a restart or reload of the started unit that is not the result of a crash. A restart can be so short
+ * that only on_job_finished() sees it. */
+static void track_external_restart(struct service_resource *s, const struct systemd_unit_state *state)
+{
+        instant *end = &s->r.external_restart_end;
+
+        s->crashed |= text_starts_with(state->sub, "auto-restart");
+        if (s->crashed)
+                *end = INSTANT_LONG_AGO;
+        else if (state->job[0] || !strcmp(state->active, "reloading"))
+                *end = INSTANT_NEVER;
+        else if (end->us == INSTANT_NEVER.us)
+                *end = instant_now();
+}
+
 static void handle_unit_state_while_started(struct service_resource *s,
                                             const struct systemd_unit_state *state)
 {
@@ -496,6 +514,8 @@ static void handle_unit_state_while_started(struct service_resource *s,
         else if (!was_up)
                 return;
         span left = span_between(now, instant_add(s->unstable_since, r->config.start_timeout));
+        if (r->external_restart_end.us == INSTANT_NEVER.us)
+                left = span_add(left, r->config.stop_timeout);
         resource_set_timeout(r, span_max(left, span_us(1)));
 }
 
@@ -539,6 +559,8 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
                 (r->state == RESOURCE_STARTING ? resume_unit : handle_unit_state_while_frozen)(s, state);
                 return;
         }
+        if (r->state == RESOURCE_STARTED)
+                track_external_restart(s, state);
         s->active_since = state->active_since;
         switch (r->state) {
         case RESOURCE_STARTING: handle_unit_state_while_starting(s, state); break;
@@ -666,6 +688,8 @@ static void on_job_finished(void *user, const char *job, bool own, const char *r
                 s->external_job_seen = true;
         else if (r->state == RESOURCE_STOPPING && s->command_sent && s->last_command == SYSTEMD_STOP)
                 systemd_unit_hasten_stop(s->unit); /* The job might have stopped the last dependent unit. */
+        if (own && !ours && r->state == RESOURCE_STARTED && !s->crashed && !s->frozen)
+                r->external_restart_end = instant_now();
 }
 
 static void on_reconnected(void *user)
@@ -728,6 +752,7 @@ static bool on_unstable_period_end(struct service_resource *s)
         if (s->up) {
                 duration_format(span_between(s->unstable_since, instant_now()), time);
                 s->unstable_since = INSTANT_LONG_AGO;
+                s->crashed = false;
                 r->text[0] = '\0';
                 resource_report(
                         r, RESOURCE_EV_INFO,

@@ -1,4 +1,5 @@
 """Servers that misbehave, one per port; prints 'NAME PORT' lines, then 'ready'. Ends on EOF of standard input."""
+import itertools
 import os
 import socket
 import ssl
@@ -73,6 +74,29 @@ def noise(c):
 def status(c):
     ask(c)
     c.sendall(b"HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n")
+
+
+def maintenance(c):
+    ask(c)
+    c.sendall(b"HTTP/1.1 503 Busy\r\nretry-AFTER: 600\r\nContent-Length: 0\r\n\r\n")
+
+
+def slow_page(c):
+    time.sleep(2)
+    ask(c)
+    c.sendall(b"HTTP/1.1 200 OK\r\n" + PAGE)
+
+
+def slow_mail(c):
+    time.sleep(2)
+    lines(c, b"220 x", lambda line: b"250 ok")
+
+
+def stuck_once(c, requests=itertools.count()):  # never answers the third request
+    if next(requests) == 2:
+        silent(c)
+    ask(c)
+    c.sendall(b"HTTP/1.1 200 OK\r\n" + PAGE)
 
 
 def folded(c):  # the first header line continues a line that does not exist
@@ -247,6 +271,8 @@ def names(s):  # a name server: what it says depends on the first letter of the 
         first = chr(question[13])
         if first == "g":
             s.sendto(good, client)
+        elif first == "d":  # delayed
+            threading.Timer(6, s.sendto, (good, client)).start()
         elif first == "t":  # two records
             s.sendto(answer(question, 0, [(kind, b"\5other"), (kind, b"\5hello")]), client)
         elif first == "n":
@@ -272,7 +298,7 @@ valid = secure(directory.name, "valid", "20200101000000Z", "20991231235959Z")
 ended = secure(directory.name, "ended", "20200101000000Z", "20200201000000Z")
 
 for f in (silent, drip, headers, body, reset, closed, short, noise, status, redirect, bomb, chunks, hundreds, odd, oldpost,
-          folded, hashes, hashes_login, busy, hello,
+          folded, hashes, hashes_login, busy, hello, maintenance, slow_page, slow_mail, stuck_once,
           records, rounds, row, valid, ended, copy("owner", "owner", "0", "0", "0"), copy("level", "copy", "0", "900", "300"),
           copy("late", "copy", "3", "60000", "20"), copy("unheard", "copy", "0", "20000", "20000"),
           copy("beginner", "new", "3", "50", "50"), copy("empty", "none", "0", "50", "50", "more")):

@@ -12,6 +12,9 @@ test('monitor-checker',
      depends: haven_probes, timeout: 60)
 test('monitor-still', executable('test-monitor-still', 'test_still.c', link_with: monitor_stage, dependencies: [monitor, cmocka]),
      args: haven_checker, depends: haven_probes, timeout: 60)
+test('monitor-patience',
+     executable('test-monitor-patience', 'test_patience.c', link_with: monitor_stage, dependencies: [monitor, cmocka]),
+     args: [haven_checker, python3.full_path(), files('hostile.py')], depends: haven_probes, timeout: 120)
 test('monitor-kinds',
      executable('test-monitor-kinds', 'test_kinds.c', c_args: probe_args, link_with: monitor_stage,
                 dependencies: [monitor, cmocka]),

@@ -493,5 +493,6 @@ const struct probe_ops probe_command = {.open = command_history_new,
                                         .close = command_history_free,
                                         .start = start_probe,
                                         .abort = abort_probe,
-                                        .remove_check = command_history_remove};
-const struct probe_ops probe_local = {.start = start_probe, .abort = abort_probe};
+                                        .remove_check = command_history_remove,
+                                        .runs_alone = true};
+const struct probe_ops probe_local = {.start = start_probe, .abort = abort_probe, .runs_alone = true};

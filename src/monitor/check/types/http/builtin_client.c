@@ -153,7 +153,8 @@ static bool handle_received_data(struct probe *p, const char *bytes, size_t n)
                 e.reason = REASON_LOCAL_ERROR;
                 e.detail = ENOMEM;
         } else if (event == HTTP_COMPLETE) {
-                http_evaluate_response(p->check, p->response.status, p->body, p->body_bytes, &e);
+                http_evaluate_response(p->check, p->response.status, p->response.has_retry_after, p->body,
+                                       p->body_bytes, &e);
         } else if (n == 0) {
                 e.reason = REASON_CLOSED;
         } else if (event == HTTP_MALFORMED) {
@@ -240,5 +241,7 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
         tcp_request_abort(p, ret_result);
 }
 
-const struct probe_ops probe_http_builtin = {
-        .supports = is_check_supported, .start = start_probe, .abort = abort_probe};
+const struct probe_ops probe_http_builtin = {.supports = is_check_supported,
+                                             .start = start_probe,
+                                             .abort = abort_probe,
+                                             .is_connecting = tcp_request_is_connecting};

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #define REDIRECTS_MAX 5L
 
@@ -29,6 +30,7 @@ struct probe {
         size_t header_bytes;
         int status;             /* HTTP status code of the latest response. */
         bool protocol_switched; /* The server has switched protocols (status 101), as requested. */
+        bool has_retry_after;   /* The latest response has that header. */
         size_t body_bytes;
         bool has_enough_body; /* The rest of the body is not needed. */
         char *body;           /* The response body. It is stored only if the check has an `expect` pattern. */
@@ -97,7 +99,7 @@ static void check_response_against_settings(struct probe *p, struct probe_result
 
         curl_easy_getinfo(p->easy, CURLINFO_RESPONSE_CODE, &status);
         curl_easy_getinfo(p->easy, CURLINFO_HTTP_VERSION, &version);
-        http_evaluate_response(p->check, (int)status, p->body, p->body_bytes, result);
+        http_evaluate_response(p->check, (int)status, p->has_retry_after, p->body, p->body_bytes, result);
         if (result->reason == REASON_OK && p->digest != NULL)
                 http_digest_verify(p->digest, p->check->digest, result);
         if (result->reason == REASON_OK && p->check->version == HTTP_VERSION_2 &&
@@ -144,6 +146,9 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *user)
         p->header_bytes += size * n;
         if (n >= 12 && strncmp(bytes, "HTTP/1.", 7) == 0)
                 p->status = atoi(bytes + 9);
+        if (n >= 12 && strncmp(bytes, "HTTP/", 5) == 0)
+                p->has_retry_after = false;
+        p->has_retry_after |= n >= 12 && strncasecmp(bytes, "retry-after:", 12) == 0;
         p->protocol_switched = p->status == 101 && bytes[0] == '\r'; /* An empty line ends the headers. */
         return p->header_bytes > HTTP_HEADERS_MAX || p->protocol_switched ? 0 : size * n;
 }

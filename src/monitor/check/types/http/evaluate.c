@@ -20,13 +20,17 @@ static void describe_expected_status(const struct status_ranges *good, struct pr
         probe_set_message(result, "%s", text);
 }
 
-void http_evaluate_response(const struct check_http *check, int status, const char *body, size_t body_size,
-                            struct probe_result *ret_result)
+void http_evaluate_response(const struct check_http *check, int status, bool has_retry_after,
+                            const char *body, size_t body_size, struct probe_result *ret_result)
 {
         if (!status_code_is_accepted(&check->status, status)) {
                 ret_result->reason = REASON_BAD_STATUS;
                 ret_result->detail = status;
-                describe_expected_status(&check->status, ret_result);
+                ret_result->announces_maintenance = status == 503 && has_retry_after;
+                if (ret_result->announces_maintenance)
+                        probe_set_message(ret_result, "with Retry-After (maintenance)");
+                else
+                        describe_expected_status(&check->status, ret_result);
         } else if (check->expect != NULL &&
                    !pattern_matches(check->expect, body != NULL ? body : "", body_size)) {
                 ret_result->reason = REASON_MISMATCH;

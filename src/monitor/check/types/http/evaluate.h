@@ -11,8 +11,8 @@
 
 /* Evaluates the status and the body. `body` must be NUL-terminated. It may be NULL if the body is empty or
  * the check has no `expect` pattern. */
-void http_evaluate_response(const struct check_http *check, int status, const char *body, size_t body_size,
-                            struct probe_result *ret_result);
+void http_evaluate_response(const struct check_http *check, int status, bool has_retry_after,
+                            const char *body, size_t body_size, struct probe_result *ret_result);
 /* Returns true if the rest of the body is not needed. `before` and `now` are the body sizes before and after
  * the latest read. The caller should then stop reading, because further data might never arrive. */
 bool http_has_enough_body(const struct check_http *check, const char *body, size_t before, size_t now);

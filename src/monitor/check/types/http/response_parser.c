@@ -218,6 +218,7 @@ static enum parser_state begin_header_value(struct http_response *r)
                 return STATE_AMBIGUOUS;
         if (r->in_trailers)
                 return STATE_HEADER_VALUE;
+        r->has_retry_after |= word_equals(r, "retry-after");
         if (word_equals(r, "content-length")) {
                 if (r->has_length)
                         return STATE_AMBIGUOUS;

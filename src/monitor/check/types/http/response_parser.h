@@ -31,6 +31,7 @@ struct http_bytes {
 
 struct http_response {
         int status;
+        bool has_retry_after;
         const char *error; /* After HTTP_MALFORMED, a static string that describes the error. */
 
         /* The remaining members are private. */
