@@ -41,6 +41,16 @@ A server is healthy while it passes all checks of its pool, or has not been chec
 few other servers are left. The setting *failed* decides whether a failed server is removed from the table or _quiesced_, that is, given
 weight 0. A drained server does not count as healthy.
 
+A slow server stays in use. A hung one is replaced sooner if another server is healthy; see *Slow services* in *haven-checks*(7).
+
+If all servers fail and there is no *fallback*, those that accept connections stay in use, and the service is reported as down. That would
+be unsafe if a check selects a database role or current files. A server is therefore never used while it is down if it comes from an
+ldirectord file, or if its pool has one of these checks:
+
+- A check with *strict = yes*.
+- A check that does not connect to the server's own port, such as *mirror* and *command*.
+- A *postgresql* or *mysql* check with *query* or *expect*, or a *tcp* check with both *send* and *expect*.
+
 The *quorum* of a virtual service is unrelated to that of the cluster. While the service is down, its *fallback* server receives the new
 connections, and the healthy servers finish their open ones.
 

@@ -73,6 +73,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 d->setup.on_check_result(d->setup.user, number->check, result);
         if (number && apply_reported_weight(d, number->check, result))
                 director_schedule_update(d);
+        if (number && farm_record_probe(d->farm, number->check, result->reason, result->condition))
+                director_schedule_update(d);
         if (!number || !result->changed)
                 return;
         d->save_due = instant_min(d->save_due, instant_add(instant_now(), CHECK_RESULTS_SAVE_DELAY));
@@ -99,6 +101,7 @@ void director_start_checks(struct director *d)
                 const struct director_check_id *n = &d->checks_by_id[i];
                 error = checker_start_check(d->checker, n->id, &d->plan->check[n->check].check);
                 if (!error && checker_get_result(d->checker, n->id, &result, text)) {
+                        farm_record_probe(d->farm, n->check, result.reason, result.condition);
                         farm_record_check_result(d->farm, n->check, result.state, instant_now());
                         apply_reported_weight(d, n->check, &result);
                 }

@@ -197,6 +197,29 @@ static int add_server_hooks(struct plan_server *s, const struct config_pool *p,
         return copy_hooks(hooks, p->name, r->name, &s->hooks);
 }
 
+/* Returns the port that the check connects to, or 0. */
+static long get_check_port(const struct config_check *c)
+{
+        if (c->type != CHECK_HTTP)
+                return c->port;
+        const char *host = strstr(c->http.url, "://") + strlen("://"), *at = host + strcspn(host, "/?#");
+        while (at > host && !strchr(":]@", at[-1]))
+                at--;
+        return at > host && at[-1] == ':' ? strtol(at, NULL, 10) : c->http.url[4] == ':' ? 80 : 443;
+}
+
+/* Returns whether a server that fails the check may serve clients when no better one is left. That is unsafe if
+ * the check selects a database role or current files. Commands and checks of another port often do, and they do
+ * not show whether the server accepts connections. */
+static bool may_overrule_check(const struct config_check *c, uint16_t server_port)
+{
+        bool is_sql = c->type == CHECK_POSTGRESQL || c->type == CHECK_MYSQL;
+        bool asks_question = is_sql ? c->sql.expect || strcmp(c->sql.query, "SELECT 1") != 0
+                                    : c->type == CHECK_TCP && c->tcp.send && c->tcp.expect;
+
+        return !c->strict && !asks_question && server_port != 0 && get_check_port(c) == server_port;
+}
+
 static int add_server(struct plan_service *to, const struct config_pool *p, size_t server, size_t first_check)
 {
         struct plan_server *s = &to->server[to->server_count++];
@@ -205,8 +228,11 @@ static int add_server(struct plan_service *to, const struct config_pool *p, size
         s->check = calloc(p->check_count + 1, sizeof(*s->check));
         if (!s->check)
                 return -ENOMEM;
-        for (size_t k = 0; k < p->check_count; k++)
+        s->fails_open = !to->has_fallback;
+        for (size_t k = 0; k < p->check_count; k++) {
                 s->check[s->check_count++] = first_check + server * p->check_count + k;
+                s->fails_open &= may_overrule_check(p->check[k].check[server], s->real.port);
+        }
         return 0;
 }
 

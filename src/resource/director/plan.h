@@ -32,6 +32,7 @@ struct plan_hooks {
 struct plan_server {
         struct real_server real; /* The table entry, with the configured weight. */
         enum plan_use_policy use;
+        bool fails_open; /* If all servers are down, this one is still used while it accepts connections. */
         size_t check_count;
         size_t *check; /* indexes into plan.check; all of these checks must pass */
         /* The port as configured, which can differ from the port in the table; 0 means real.port. */

@@ -130,7 +130,10 @@ static void raise_service_down_problem(const struct director *d, size_t service,
                 &about, &problem_virtual_service_down,
                 "%s has %zu of %zu real servers in use and requires %u%s%s%s", name,
                 farm_count_usable_servers(d->farm, service), p->server_count, p->quorum ? p->quorum : 1,
-                p->has_fallback ? "; the fallback server answers the clients instead" : "",
+                p->has_fallback ? "; the fallback server answers the clients instead"
+                : farm_count_tolerated_servers(d->farm, service)
+                        ? "; those that accept connections still get the clients"
+                        : "",
                 failure[0] ? "; " : "", failure);
         if (unchecked && !failure[0] && to->wall_us - problem->since_us < FIRST_CHECK_GRACE_US)
                 problem->confirmed = false;
@@ -196,6 +199,20 @@ static void raise_service_and_server_problems(const struct director *d, const st
                         SEPARATE_PROBLEMS_MAX);
 }
 
+/* Raises one problem for all slow servers, which usually have a common cause. */
+static void raise_slow_server_problem(const struct director *d, const struct problem_sink *to)
+{
+        char text[REASON_TEXT_SIZE];
+        struct check_result result;
+
+        for (size_t i = 0; i < d->plan->check_count; i++)
+                if (farm_is_check_slow(d->farm, i) && director_get_check_result(d, i, &result, text)) {
+                        problem_raise(to, &problem_check_slow, "%s is slow: %s", d->plan->check[i].name,
+                                      text);
+                        return;
+                }
+}
+
 /* ---- the standby ---- */
 
 static void on_nft_probed(void *user, int error, const char *text)
@@ -251,6 +268,7 @@ void director_report_problems(struct director *d, const struct problem_sink *to)
                 if (director_error_text(d)[0])
                         problem_raise(to, &problem_director_not_forwarding, "%s", director_error_text(d));
                 raise_service_and_server_problems(d, to);
+                raise_slow_server_problem(d, to);
         } else if (director_maintains_table(d) && d->error_text[0]) {
                 problem_raise(to, &problem_director_not_ready, "%s", d->error_text);
         } else {

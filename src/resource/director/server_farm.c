@@ -91,6 +91,9 @@ struct farm_server {
         bool drained;
         bool found_in_use; /* The kernel already gave the server connections before it had a check result. */
         bool in_maintenance; /* in maintenance: down regardless of its checks */
+        bool replaced;    /* Its check has stalled beside a healthy server, and has not been prompt since. */
+        bool tolerated;   /* It is down, but stays in use because no other server is better. */
+        bool was_in_use;  /* at the last update_service_up_state() */
         instant up_since; /* Time at which the server recovered; valid only in the state SERVER_SLOW_START. */
 };
 
@@ -105,11 +108,17 @@ struct check_binding {
         size_t check, service, server;
 };
 
+struct last_probe {
+        enum probe_reason reason;
+        enum check_condition condition;
+};
+
 struct farm {
         const struct director_plan *plan;
         struct farm_service *service;
         enum check_state *check_state; /* indexed by check */
         uint8_t *weight_percent;       /* indexed by check: percentage of the server's weight */
+        struct last_probe *probe;      /* indexed by check */
         size_t binding_count;
         struct check_binding *binding; /* sorted by check */
         struct server_index server_index;
@@ -163,7 +172,7 @@ static void set_server_state(struct farm *f, struct farm_server *s, enum server_
 
 static enum server_state effective_server_state(const struct farm_server *s)
 {
-        return s->in_maintenance && s->state != SERVER_DISABLED ? SERVER_DOWN : s->state;
+        return (s->in_maintenance || s->replaced) && s->state != SERVER_DISABLED ? SERVER_DOWN : s->state;
 }
 
 size_t farm_count_usable_servers(const struct farm *f, size_t service)
@@ -177,12 +186,77 @@ size_t farm_count_usable_servers(const struct farm *f, size_t service)
         return n;
 }
 
+size_t farm_count_tolerated_servers(const struct farm *f, size_t service)
+{
+        size_t n = 0;
+
+        for (size_t j = 0; j < f->plan->service[service].server_count; j++)
+                n += f->service[service].server[j].tolerated;
+        return n;
+}
+
+/* What the latest probe of at least one of a server's checks has found. */
+struct findings {
+        bool failed, no_connection, late, overdue, stalled, unreached;
+};
+
+static struct findings get_findings(const struct farm *f, const struct plan_server *s)
+{
+        struct findings found = {0};
+
+        for (size_t k = 0; k < s->check_count; k++) {
+                const struct last_probe *p = &f->probe[s->check[k]];
+                found.failed |= reason_to_probe_status(p->reason) == PROBE_FAILED;
+                found.no_connection |= p->reason == REASON_REFUSED || p->reason == REASON_CONNECT_TIMEOUT ||
+                                       p->reason == REASON_DATAGRAM_TIMEOUT ||
+                                       p->reason == REASON_UNREACHABLE;
+                found.late |= p->condition == CONDITION_SLOW || check_is_overdue(p->condition);
+                found.overdue |= check_is_overdue(p->condition);
+                found.stalled |= check_is_stalled(p->condition);
+                found.unreached |= p->condition == CONDITION_UNREACHED;
+        }
+        return found;
+}
+
+/* Returns whether the service has a server that can take clients, and that shows no sign of failing next. */
+static bool has_healthy_server(const struct farm *f, size_t service)
+{
+        const struct plan_service *p = &f->plan->service[service];
+
+        for (size_t j = 0; j < p->server_count; j++) {
+                const struct farm_server *s = &f->service[service].server[j];
+                struct findings found = get_findings(f, &p->server[j]);
+                if ((s->state == SERVER_UP || s->state == SERVER_SLOW_START) && !s->drained &&
+                    !s->in_maintenance && p->server[j].real.weight > 0 && !(s->replaced && found.late) &&
+                    !found.failed && !found.overdue)
+                        return true;
+        }
+        return false;
+}
+
+/* Servers that share a fault go down and up a moment apart. A server that is in use therefore stays while the others
+ * are about to fail too, or while it is about to recover. Removing it would end its connections. */
 static void update_service_up_state(struct farm *f, size_t service)
 {
         const struct plan_service *p = &f->plan->service[service];
         struct farm_service *s = &f->service[service];
-        size_t n = farm_count_usable_servers(f, service);
+        bool has_healthy = has_healthy_server(f, service);
 
+        for (size_t j = 0; j < p->server_count; j++) {
+                struct findings found = get_findings(f, &p->server[j]);
+                s->server[j].replaced =
+                        (has_healthy && (found.stalled || (found.late && s->server[j].replaced))) ||
+                        (found.unreached && p->has_fallback);
+        }
+        size_t n = farm_count_usable_servers(f, service);
+        for (size_t j = 0; j < p->server_count; j++) {
+                struct farm_server *one = &s->server[j];
+                struct findings found = get_findings(f, &p->server[j]);
+                one->tolerated = p->server[j].fails_open && one->state == SERVER_DOWN && !one->drained &&
+                                 !found.no_connection &&
+                                 (n == 0 || (one->was_in_use && !(has_healthy && found.failed)));
+                one->was_in_use = one->tolerated || effective_server_state(one) != SERVER_DOWN;
+        }
         if (n >= p->quorum)
                 s->up = true;
         else if (n < p->quorum_down)
@@ -201,7 +275,8 @@ struct farm *farm_new(const struct director_plan *plan)
         f->check_state = calloc(plan->check_count + 1, sizeof(*f->check_state));
         f->weight_percent = malloc(plan->check_count + 1);
         f->changed_queue = calloc(plan->service_count + 1, sizeof(*f->changed_queue));
-        whole = f->service && f->check_state && f->weight_percent && f->changed_queue &&
+        f->probe = calloc(plan->check_count + 1, sizeof(*f->probe));
+        whole = f->service && f->check_state && f->probe && f->weight_percent && f->changed_queue &&
                 build_check_bindings(f) && server_index_build(plan, &f->server_index) == 0;
         if (f->weight_percent)
                 memset(f->weight_percent, 100, plan->check_count + 1);
@@ -234,6 +309,7 @@ void farm_free(struct farm *f)
                 free(f->service[i].server);
         free(f->service);
         free(f->check_state);
+        free(f->probe);
         free(f->weight_percent);
         free(f->binding);
         free(f->changed_queue);
@@ -325,6 +401,19 @@ bool farm_record_check_result(struct farm *f, size_t check, enum check_state hea
         return changed;
 }
 
+bool farm_record_probe(struct farm *f, size_t check, enum probe_reason reason, enum check_condition condition)
+{
+        if (f->probe[check].reason == reason && f->probe[check].condition == condition)
+                return false;
+        f->probe[check] = (struct last_probe){reason, condition};
+        for (const struct check_binding *binding = first_check_binding(f, check); binding;
+             binding = next_check_binding(f, binding)) {
+                mark_service_changed(f, binding->service);
+                update_service_up_state(f, binding->service);
+        }
+        return true;
+}
+
 static void keep_using_servers_found_in_kernel(struct farm *f, size_t service,
                                                const struct virtual_service *actual)
 {
@@ -414,6 +503,8 @@ static uint32_t current_weight(const struct farm *f, const struct plan_service *
         uint32_t full = target_weight(f, planned);
         int64_t passed = span_between(s->up_since, now).us;
 
+        if (s->tolerated)
+                return full;
         if (s->drained || effective_server_state(s) == SERVER_DOWN || s->state == SERVER_DISABLED)
                 return 0;
         if (s->state != SERVER_SLOW_START || passed >= p->slow_start.us || full == 0)
@@ -485,7 +576,7 @@ static bool needs_table_entry(const struct plan_service *p, const struct farm_se
 {
         bool forgets = p->service.key.protocol != IPPROTO_UDP || (p->service.flags & SERVICE_ONE_PACKET);
 
-        return (effective_server_state(s) != SERVER_DOWN && s->state != SERVER_DISABLED) ||
+        return s->tolerated || (effective_server_state(s) != SERVER_DOWN && s->state != SERVER_DISABLED) ||
                (p->on_server_failure == ON_FAILURE_QUIESCE && forgets);
 }
 
@@ -562,6 +653,11 @@ int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_tab
         else
                 lb_table_sort(ret_table, &twin);
         return error;
+}
+
+bool farm_is_check_slow(const struct farm *f, size_t check)
+{
+        return f->probe[check].condition == CONDITION_SLOW && f->check_state[check] == CHECK_STATE_UP;
 }
 
 bool farm_is_service_up(const struct farm *f, size_t service)

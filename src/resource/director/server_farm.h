@@ -7,11 +7,14 @@
  *
  * A server that has no check result yet receives connections only while too few other servers are left. A
  * director that has just started thus serves clients before its first checks complete. A server marked
- * USE_ONCE_HEALTHY must pass its checks in any case. */
+ * USE_ONCE_HEALTHY must pass its checks in any case.
+ *
+ * Two decisions depend on the other servers of the service. A server whose check has stalled is down only if a
+ * healthy one can replace it, and a server with `fails_open` stays in use if none can. */
 #pragma once
 
 #include "base/instant.h"
-#include "monitor/check/check_health.h"
+#include "monitor/check/reason.h"
 #include "resource/director/plan.h"
 
 struct farm;
@@ -34,6 +37,10 @@ const struct director_plan *farm_get_plan(const struct farm *f);
 /* Records the result of a health check. Returns true if a server changed state. The caller must then update
  * the services that farm_pop_changed_service() returns. */
 bool farm_record_check_result(struct farm *f, size_t check, enum check_state health, instant now);
+/* Records the latest probe of a check; call it before farm_record_check_result(). Returns true if the caller must
+ * update the changed services. */
+bool farm_record_probe(struct farm *f, size_t check, enum probe_reason reason,
+                       enum check_condition condition);
 /* Takes initial server states from `actual`, the kernel's current table, which must be sorted. If a server
  * without a check result already has a nonzero weight there, it stays in use until a check fails. */
 void farm_adopt_kernel_state(struct farm *f, const struct lb_table *actual);
@@ -62,10 +69,13 @@ int farm_build_service(const struct farm *f, size_t i, instant now, struct virtu
  * -ENOMEM. */
 int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_table);
 
+bool farm_is_check_slow(const struct farm *f, size_t check);
 bool farm_is_service_up(const struct farm *f, size_t service);
 /* Returns the number of the service's servers that can receive new connections: those that are not down,
  * drained or disabled. */
 size_t farm_count_usable_servers(const struct farm *f, size_t service);
+/* Returns the number of the service's servers that are in use although they are down. */
+size_t farm_count_tolerated_servers(const struct farm *f, size_t service);
 enum server_state farm_server_state(const struct farm *f, size_t service, size_t server);
 /* Returns the index of a check that has taken the server out of use. Returns SIZE_MAX if there is none, or if
  * the server is drained or in maintenance. */

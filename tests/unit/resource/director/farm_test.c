@@ -330,6 +330,79 @@ static void test_check_result_sets_the_weight_without_failure(void **state)
         assert_table(at(1), "1:4 3:4");
 }
 
+static void fail_open(void)
+{
+        for (size_t i = 0; i < SERVERS; i++)
+                servers[i].fails_open = true;
+        farm = farm_new(&plan);
+        all(CHECK_STATE_UP, at(0));
+}
+
+static void record(size_t check, enum check_state state, enum probe_reason reason,
+                   enum check_condition condition)
+{
+        farm_record_probe(farm, check, reason, condition);
+        farm_record_check_result(farm, check, state, at(1));
+}
+
+static void test_servers_that_accept_connections_stay_if_all_fail(void **state)
+{
+        fail_open();
+        record(0, CHECK_STATE_DOWN, REASON_BAD_STATUS, CONDITION_NORMAL);
+        record(1, CHECK_STATE_DOWN, REASON_REFUSED, CONDITION_NORMAL);
+        assert_table(at(1), "3:4");
+        record(2, CHECK_STATE_DOWN, REASON_RESPONSE_TIMEOUT, CONDITION_NORMAL);
+        assert_table(at(1), "1:4 3:4");
+        assert_false(farm_is_service_up(farm, 0));
+        assert_int_equal(farm_server_state(farm, 0, 0), SERVER_DOWN);
+        record(2, CHECK_STATE_DOWN, REASON_CONNECT_TIMEOUT, CONDITION_NORMAL);
+        assert_table(at(1), "1:4");
+        farm_set_drained(farm, &servers[0].real.ip, 0, true);
+        assert_table(at(1), "");
+        farm_set_drained(farm, &servers[0].real.ip, 0, false);
+        record(1, CHECK_STATE_UP, REASON_OK, CONDITION_NORMAL);
+        assert_table(at(1), "2:4");
+}
+
+static void test_shared_fault_never_removes_a_server(void **state)
+{
+        fail_open();
+        for (size_t step = 0; step < 4 * SERVERS; step++) {
+                size_t round = step / SERVERS;
+                record(step % SERVERS, round == 1 || round == 2 ? CHECK_STATE_DOWN : CHECK_STATE_UP,
+                       round < 2 ? REASON_BAD_STATUS : REASON_OK, CONDITION_NORMAL);
+                assert_table(at(1), "1:4 2:4 3:4");
+        }
+}
+
+static void test_stalled_server_leaves_only_for_a_healthy_one(void **state)
+{
+        farm = farm_new(&plan);
+        all(CHECK_STATE_UP, at(0));
+        for (size_t i = 0; i < SERVERS; i++)
+                record(i, CHECK_STATE_UP, REASON_OK, CONDITION_OVERDUE);
+        record(0, CHECK_STATE_UP, REASON_OK, CONDITION_STALLED);
+        assert_table(at(1), "1:4 2:4 3:4");
+        record(1, CHECK_STATE_UP, REASON_OK, CONDITION_SLOW);
+        assert_table(at(1), "2:4 3:4");
+        record(0, CHECK_STATE_UP, REASON_OK, CONDITION_SLOW);
+        assert_table(at(1), "2:4 3:4");
+        record(1, CHECK_STATE_DOWN, REASON_REFUSED, CONDITION_NORMAL);
+        assert_table(at(1), "1:4 3:4");
+}
+
+static void test_fallback_replaces_unreachable_servers_but_not_slow_ones(void **state)
+{
+        service.has_fallback = true;
+        farm = farm_new(&plan);
+        for (size_t i = 0; i < SERVERS; i++)
+                record(i, CHECK_STATE_UP, REASON_OK, CONDITION_STALLED);
+        assert_table(at(1), "1:4 2:4 3:4");
+        for (size_t i = 0; i < SERVERS; i++)
+                record(i, CHECK_STATE_UP, REASON_OK, CONDITION_UNREACHED);
+        assert_table(at(1), "127:1");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -345,6 +418,10 @@ int main(void)
                 TEST(test_a_drained_server_gets_nothing_new_until_it_is_undrained),
                 TEST(test_a_server_of_many_services_is_drained_in_each_of_them),
                 TEST(test_one_check_of_several_is_enough_to_be_down),
+                TEST(test_servers_that_accept_connections_stay_if_all_fail),
+                TEST(test_shared_fault_never_removes_a_server),
+                TEST(test_stalled_server_leaves_only_for_a_healthy_one),
+                TEST(test_fallback_replaces_unreachable_servers_but_not_slow_ones),
                 TEST(test_forced_server_states_are_kept),
                 TEST(test_adopted_server_is_used_until_a_check_fails),
                 TEST(test_check_result_sets_the_weight_without_failure),

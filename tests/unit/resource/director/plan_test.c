@@ -282,11 +282,48 @@ static int end(void **state)
         return unlink(path);
 }
 
+static void test_pools_that_select_a_role_stay_strict(void **state)
+{
+        static const struct {
+                const char *check, *service;
+                bool fails_open;
+        } rows[] = {
+                {"tcp { }", "", true},
+                {"tcp { expect = ^220 }", "", true},
+                {"http { url = \"http://%h/\" }", "", true},
+                {"http { url = \"https://user:1@%h:%p/a:1\" }", "", true},
+                {"tcp { }", "fallback = 127.0.0.1:80", false},
+                {"tcp { strict = yes }", "", false},
+                {"tcp { send = info  expect = role:master }", "", false},
+                {"http { url = \"http://%h:8008/primary\" }", "", false},
+                {"mirror { path = /srv }", "", false},
+                {"command { command = \"/bin/role %h\" }", "", false},
+#ifdef HAVE_POSTGRESQL
+                {"postgresql { user = u }", "", true},
+                {"postgresql { user = u  query = \"SELECT pg_is_in_recovery()\"  expect = f }", "", false},
+#endif
+        };
+        char inside[400], why[PLAN_ERROR_SIZE];
+        struct director_plan plan;
+
+        for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+                snprintf(inside, sizeof(inside),
+                         "pool p { real 10.1.0.1:80 { } check %s } virtual 10.0.0.1:80 { pool = p %s }\n",
+                         rows[i].check, rows[i].service);
+                assert_int_equal(plan_of(inside, OLD, &plan, why), 0);
+                if (find(&plan, "tcp 10.0.0.1:80")->server[0].fails_open != rows[i].fails_open)
+                        fail_msg("check %s %s", rows[i].check, rows[i].service);
+                assert_false(find(&plan, "tcp 10.0.0.4:25")->server[0].fails_open);
+                plan_free(&plan);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_pools_are_shared_and_checked_once),
                 cmocka_unit_test(test_ldirectord_and_native_services_are_combined),
+                cmocka_unit_test(test_pools_that_select_a_role_stay_strict),
                 cmocka_unit_test(test_errors_name_their_file_and_line),
                 cmocka_unit_test(test_ldirectord_services_are_checked_against_nft),
                 cmocka_unit_test(test_each_of_several_files_is_reported),
