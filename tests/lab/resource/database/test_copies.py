@@ -260,6 +260,18 @@ def test_a_server_that_is_killed_comes_back_by_itself(copies):
     assert all(not g["failed_on"] for g in d.c["alpha"].status()["groups"]), "nobody is to blame"
 
 
+def test_a_move_ends_with_a_crash_of_the_primary(copies):
+    d = copies(nodes=2)
+    d.wait_current()
+    d.c.move_when_fit("db", "beta")
+    d.wait_current()
+    assert d.c["alpha"].status()["groups"][0]["placement"] == "manual"
+    beta = d.c.machine("beta")
+    beta.kill(beta.pids("postgres"))
+    d.c.wait_group("db", "alpha")
+    assert d.c["alpha"].status()["groups"][0]["placement"] == "automatic"
+
+
 def test_a_full_disk_gives_the_database_to_another(copies):
     d = copies(nodes=2, disk="400M")
     d.wait_current()
