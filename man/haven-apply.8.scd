@@ -33,9 +33,10 @@ reachable.
 unless you give *--yes*, and continues as *haven apply* does. A copy that is not applied is kept, and the command prints its name.
 
 First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
-nothing is changed. The same applies if a running group could start on no node, or if a new or changed check fails against the running
-service. Otherwise the command prints the changes, their expected effects and each node's warnings, and installs the files. If the files are
-already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for what a change restarts.
+nothing is changed. The same applies if a running group would have no node, given the constraints and the present state of the nodes, or if
+a new or changed check fails against the running service. Otherwise the command prints the changes, their expected effects and each node's
+warnings, and installs the files. If the files are already in effect everywhere, the command reports that and succeeds.
+See *reload* in *haven*(8) for what a change restarts.
 
 The command then waits until the groups that were running have started again and their checks have passed, and until a new witness, disk or
 etcd answers this node. If that fails, it restores the previous version, waits for the groups again, and exits with status 1. A program that

@@ -5,7 +5,9 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "cluster/freeze/freeze.h"
+#include "cluster/groups/maintenance.h"
 #include "cluster/placement/planned.h"
+#include "cluster/preview.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -527,13 +529,33 @@ static void renumber_peer_reports(struct cluster *c, const struct cluster_settin
         }
 }
 
+static void replace_settings(struct cluster *c, const struct cluster_settings *settings)
+{
+        struct group_ownership ownership[CLUSTER_GROUPS_MAX];
+        struct group_bookkeeping tracking[CLUSTER_GROUPS_MAX];
+        struct group_replication copies[CLUSTER_GROUPS_MAX];
+
+        for (uint8_t j = 0; j < settings->group_count; j++) {
+                int i = cluster_group_index(c, settings->group[j].id);
+                ownership[j] = i >= 0 ? c->ownership[i] : ownership_initial_state(c, &settings->group[j]);
+                if (i < 0)
+                        unconfigured_restore_group(c, settings->group[j].id, &ownership[j]);
+                tracking[j] = i >= 0 ? c->tracking[i] : (struct group_bookkeeping){.refused_node = NODE_NONE};
+                copies[j] =
+                        i >= 0 ? c->replication[i] : (struct group_replication){.former_owner = NODE_NONE};
+        }
+        memcpy(c->ownership, ownership, sizeof(ownership[0]) * settings->group_count);
+        memcpy(c->tracking, tracking, sizeof(tracking[0]) * settings->group_count);
+        memcpy(c->replication, copies, sizeof(copies[0]) * settings->group_count);
+        renumber_peer_reports(c, settings);
+        c->own_settings = *settings;
+        membership_apply_timing(c);
+}
+
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
 {
         struct cluster_settings next = *given;
         const struct cluster_settings *old = c->settings, *settings = &next;
-        struct group_ownership ownership[CLUSTER_GROUPS_MAX];
-        struct group_bookkeeping tracking[CLUSTER_GROUPS_MAX];
-        struct group_replication copies[CLUSTER_GROUPS_MAX];
 
         assert(settings->node_count == old->node_count && settings->self == old->self);
         if (!locks_copy_to_settings(c, &next))
@@ -558,21 +580,37 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
                                                                            .state = OWNERSHIP_NONE,
                                                                            .sealed = c->ownership[i].sealed});
         }
-        for (uint8_t j = 0; j < settings->group_count; j++) {
-                int i = cluster_group_index(c, settings->group[j].id);
-                ownership[j] = i >= 0 ? c->ownership[i] : ownership_initial_state(c, &settings->group[j]);
-                if (i < 0)
-                        unconfigured_restore_group(c, settings->group[j].id, &ownership[j]);
-                tracking[j] = i >= 0 ? c->tracking[i] : (struct group_bookkeeping){.refused_node = NODE_NONE};
-                copies[j] =
-                        i >= 0 ? c->replication[i] : (struct group_replication){.former_owner = NODE_NONE};
-        }
-        memcpy(c->ownership, ownership, sizeof(ownership[0]) * settings->group_count);
-        memcpy(c->tracking, tracking, sizeof(tracking[0]) * settings->group_count);
-        memcpy(c->replication, copies, sizeof(copies[0]) * settings->group_count);
-        renumber_peer_reports(c, settings);
-        c->own_settings = next;
-        membership_apply_timing(c);
+        replace_settings(c, settings);
         update_shared_state(c);
         return 0;
+}
+
+/* Forgets what the group's former resources have caused. A node that was not ready for them remains degraded. */
+static void forget_replaced_resources(struct cluster *c, uint8_t g, struct assignment *a)
+{
+        a->failed = 0;
+        c->ownership[g].not_ready = false;
+        c->ownership[g].verification = VERIFICATION_PASSED;
+        for (uint8_t i = 0; i < c->settings->node_count; i++) {
+                c->facts[g][i].not_ready = false;
+                c->facts[g][i].report.verification = VERIFICATION_PASSED;
+        }
+}
+
+void cluster_preview_settings(const struct cluster *c, const struct cluster_settings *settings,
+                              uint64_t replaced, struct cluster *ret_copy)
+{
+        *ret_copy = *c;
+        ret_copy->settings = &ret_copy->own_settings;
+        replace_settings(ret_copy, settings);
+        for (uint8_t g = 0; g < settings->group_count; g++) {
+                struct assignment *a = maintenance_add_group(&ret_copy->state.document, &settings->group[g]);
+                int old = cluster_group_index(c, settings->group[g].id);
+                /* No node has reported on data that is not replicated yet. */
+                ret_copy->own_settings.group[g].replicated &= old >= 0 && is_replicated(c, (uint8_t)old);
+                for (uint8_t i = 0; i < settings->node_count; i++)
+                        ret_copy->facts[g][i].configured = true;
+                if (a && replaced & 1ULL << g)
+                        forget_replaced_resources(ret_copy, g, a);
+        }
 }

@@ -94,8 +94,8 @@ static bool is_served(const struct cluster *c, uint8_t g, const struct assignmen
                !a->repair && serves_group(c, g, a, a->owner);
 }
 
-static void predict_single_owner(const struct cluster *c, uint8_t g, const struct placement *p,
-                                 struct planned_obstacle *o)
+void planned_predict_placement(const struct cluster *c, uint8_t g, const struct placement *p,
+                               struct planned_obstacle *o)
 {
         const struct assignment *a = group_assignment(c, g);
 
@@ -147,7 +147,7 @@ struct planned_obstacle planned_predict_standby(const struct cluster *c, uint8_t
                 if (to[g].reason == PLACEMENT_EVERYWHERE)
                         predict_everywhere(c, g, node, &o);
                 else if (to[g].to != now[g].to)
-                        predict_single_owner(c, g, &to[g], &o);
+                        planned_predict_placement(c, g, &to[g], &o);
         }
         return o;
 }
@@ -175,11 +175,9 @@ struct planned_obstacle planned_predict_command(const struct cluster *c,
 
 bool planned_start_is_trial(const struct cluster *c, uint8_t g, uint8_t source)
 {
-        if (is_self(c, source) || !retry_is_enabled(c, g))
+        if (is_self(c, source) || !retry_is_enabled(c, g) || group_assignment(c, g)->failed & 1ULL << source)
                 return false;
-        enum eligibility p = group_assignment(c, g)->failed & 1ULL << source
-                                     ? ELIGIBILITY_FAILED
-                                     : eligibility_of_node(c, g, source);
+        enum eligibility p = eligibility_of_node(c, g, source);
         return p == ELIGIBILITY_OK || p == ELIGIBILITY_STANDBY;
 }
 

@@ -21,6 +21,9 @@ struct planned_obstacle planned_predict_standby(const struct cluster *c, uint8_t
 /* Predicts the same for an operator's command. Only standby and move can have an obstacle. */
 struct planned_obstacle planned_predict_command(const struct cluster *c,
                                                 const struct cluster_command *command);
+/* Adds the group to `o` if it serves now, and would not after the placement `p`. */
+void planned_predict_placement(const struct cluster *c, uint8_t g, const struct placement *p,
+                               struct planned_obstacle *o);
 
 /* Returns the worst verification that the node reports for the group and the groups colocated with it. */
 enum verification planned_verification_on_node(const struct cluster *c, uint8_t g, uint8_t node);

@@ -44,23 +44,21 @@ void what_if_simulate(const struct cluster *c, const struct what_if_scenario *wh
         struct document d = c->state.document;
         struct placement turn[CLUSTER_GROUPS_MAX];
         struct placement_query q;
+        bool is_move = what->group < c->settings->group_count;
 
         placement_build_query(c, &q);
         q.document = &d;
-        if (what->group < c->settings->group_count || what->standby)
-                handover_assume_candidates_in_sync(
-                        c, &q, what->group < c->settings->group_count ? what->to : NODE_NONE);
+        if (is_move || what->standby || what->is_planned)
+                handover_assume_candidates_in_sync(c, &q, is_move ? what->to : NODE_NONE);
         apply_scenario(what, &q, &d);
-        if (ret_place && what->group < c->settings->group_count)
+        if (ret_place && is_move)
                 *ret_place = placement_eligibility_for_groups(&q, placement_colocated_groups(&q, what->group),
                                                               what->to);
-        placement_compute(&q, ret_group);
-        bool moved = apply_placements(c->settings, ret_group, &d);
-        for (int i = 0; moved && i < ITERATIONS_MAX; i++) {
+        for (int i = 0, moved = true; moved && i <= ITERATIONS_MAX; i++) {
                 placement_compute(&q, turn);
                 moved = apply_placements(c->settings, turn, &d);
                 for (uint8_t g = 0; g < c->settings->group_count; g++)
-                        if (turn[g].to != ret_group[g].to)
+                        if (i == 0 || turn[g].to != ret_group[g].to)
                                 ret_group[g] = turn[g];
         }
 }

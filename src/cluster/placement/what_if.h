@@ -11,6 +11,7 @@ struct what_if_scenario {
         /* index of a group to move to `to`, with the groups that run with it; CLUSTER_GROUPS_MAX: none */
         uint8_t group;
         uint8_t to;
+        bool is_planned; /* a group may wait for a handover, as it does for a standby or a move */
 };
 
 /* Computes where the groups would run in the situation `what`. Placement is repeated until no group moves,

@@ -7,7 +7,8 @@ import signal
 
 import pytest
 
-from lab import wait_for
+from lab import tool, wait_for
+from lab.health import wait_problem
 from lab.witness import Witness
 from test_apply import CONFIG, ETC, KEY, Site
 
@@ -235,3 +236,66 @@ def test_the_key_is_rotated_in_three_calls_with_a_witness(site, lab):
     survivor = "beta" if before[0] == "alpha" else "alpha"
     c.power_cut(before[0])
     c.wait_group("web", survivor)
+
+
+def test_the_prediction_uses_the_present_state_of_the_cluster(site):
+    c = site()
+    c.reconfigure(c.text + "group mail { nodes = {alpha, beta}  failback = manual  %s }\n" % c.process(7003, "mail"))
+    c.start()
+    c.run("alpha", "standby", "--wait", "beta")
+    before, apart = c.app(), c.text.replace("group web {", "group web {\n apart = mail")
+
+    def refused(text, *options):
+        done = c.apply("alpha", text, *options, check=False)
+        assert done.returncode == 1 and "nothing was changed" in done.stderr and c.is_unchanged() and c.app() == before, done
+        return done.stderr
+
+    def effects(text, *options):
+        return {e["group"]: e["text"] for e in json.loads(c.apply("alpha", text, "--dry-run", "--json", *options).stdout)["effects"]}
+    for options in [["--dry-run"], []]:
+        said = refused(apart, *options)
+        assert "group web would stop" in said and "on alpha: its capacity or a constraint" in said and "on beta: in standby" in said, said
+    assert "group web would stop" in refused(apart.replace("7001", "7002"))
+    assert "on beta: in standby" in refused(c.text.replace("{alpha, beta}", "{beta}", 1))
+    assert effects(apart, "--force")["web"] == "stops on alpha, and starts on no other node"
+
+    # An added group displaces a running one, unless it starts out stopped.
+    rival = c.text + "group rival { nodes = {alpha}  priority = 10  apart = web  %%s %s }\n" % c.process(7004, "rival")
+    assert "group web would stop" in refused(rival % "")
+    assert effects(rival % "initial-state = stopped")["web"] == "is not interrupted"
+    # A preferred node in standby gets no group.
+    assert effects(c.text.replace("{alpha, beta}", "{beta, alpha}").replace("manual", "auto"))["web"] == "is not interrupted"
+
+    c.run("alpha", "online", "--wait", "beta")
+    assert effects(apart) == {"mail": "is not interrupted", "web": "moves from alpha to beta"}
+    c.apply("alpha", apart)
+    assert (c.owner("mail"), c.owner("web")) == ("alpha", "beta")
+
+
+def test_a_change_that_repairs_the_other_node_may_move_the_group_there(site):
+    c = site()
+    c.machine("alpha").run("cp", tool("echo"), "/run/only-here")
+    working = c.text
+    c.reconfigure(working.replace(tool("echo"), "/run/only-here"))
+    c.start()
+    wait_problem(c, "program-unusable", node="beta")
+    done = c.apply("alpha", c.text.replace("{alpha, beta}", "{beta}"), check=False)
+    assert done.returncode == 1 and "on beta: cannot run /run/only-here" in done.stderr and "nothing was changed" in done.stderr, done
+    c.apply("alpha", working.replace("{alpha, beta}", "{beta}"))
+    assert c.owner("web") == "beta"
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.parametrize("earlier", [["beta"], ["alpha"], ["alpha", "beta"]], ids="+".join)
+def test_a_change_is_applied_beside_the_previous_release(site, earlier):
+    """The command on alpha is always of this release."""
+    c = site()
+    for name in earlier:
+        c[name].program = os.path.join(os.path.abspath(os.environ["HAVEN_EARLIER_BUILD"]), "bin/havend")
+    c.start()
+    c.run("alpha", "standby", "--wait", "beta")
+    on_beta = c.text.replace("{alpha, beta}", "{beta}")
+    if len(earlier) == 1:
+        assert "on beta: in standby" in c.apply("alpha", on_beta, check=False).stderr
+    c.run("alpha", "online", "--wait", "beta")
+    assert "group web moves " in c.apply("alpha", on_beta).stdout and c.owner("web") == "beta"

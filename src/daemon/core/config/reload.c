@@ -14,6 +14,7 @@
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
+#include "daemon/core/status/simulate.h"
 #include "resource/director/director.h"
 
 #include <errno.h>
@@ -728,6 +729,16 @@ static bool postpone_if_key_mismatch(struct reload_queue *reload, const struct l
         return true;
 }
 
+static json_t *describe_change(const struct core *core, struct config *fresh, const char *difference)
+{
+        json_t *changed = core_admin_changed_resources(core->config, fresh);
+
+        return json_pack("{s:s, s:b, s:o, s:o*}", "difference", difference, "changes_arbiter",
+                         is_arbiter_change(core, fresh), "resources", changed, "placement",
+                         core_renumber_nodes(core, fresh) == 0 ? core_simulate_config(core, fresh, changed)
+                                                               : NULL);
+}
+
 static void complete_dry_run(struct core *core, struct reload_request *request, struct loaded_config *fresh)
 {
         char *text = NULL;
@@ -743,10 +754,7 @@ static void complete_dry_run(struct core *core, struct reload_request *request, 
         fclose(r.to);
         truncate_response(text);
         if (possible)
-                api_reply_object(request->reply, "check",
-                                 json_pack("{s:s, s:b, s:o}", "difference", text, "changes_arbiter",
-                                           is_arbiter_change(core, fresh->config), "resources",
-                                           core_admin_changed_resources(core->config, fresh->config)));
+                api_reply_object(request->reply, "check", describe_change(core, fresh->config, text));
         else
                 api_reply_send(request->reply, -EINVAL, text);
         free(text);

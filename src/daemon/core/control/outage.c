@@ -8,33 +8,34 @@
 #include <string.h>
 
 /* Returns the cause of a problem that keeps one of the groups in the mask from starting on the node, or NULL. */
-static const char *find_start_problem(const struct core *core, uint64_t groups, uint8_t node)
+static const char *find_start_problem(const struct core *core, const struct cluster_settings *s,
+                                      uint64_t groups, uint8_t node)
 {
         const struct problem_list *list = core_problems_get_list(core);
 
-        for (const struct problem *p = list->item; p < list->item + list->count; p++) {
-                int group = config_find_group(core->config, p->group);
-                if (p->disqualifies && strcmp(p->node, core->config->node[node].name) == 0 &&
-                    (!p->group[0] || (group >= 0 && groups & 1ULL << group)))
-                        return p->cause;
-        }
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                for (uint8_t g = 0; p->disqualifies && g < s->group_count; g++)
+                        if (groups & 1ULL << g && strcmp(p->node, s->node_name[node]) == 0 &&
+                            (!p->group[0] || strcmp(p->group, s->group[g].name) == 0))
+                                return p->cause;
         return NULL;
 }
 
-static void append_node_obstacle(const struct core *core, uint8_t group, uint8_t node, char *text,
-                                 size_t size)
+const char *core_describe_node_obstacle(const struct core *core, const struct cluster *c,
+                                        const struct cluster_settings *s, uint8_t group, uint8_t node,
+                                        bool is_target, char buffer[static CLUSTER_TEXT_SIZE])
 {
-        const char *cause = find_start_problem(core, core->settings->group[group].with | 1ULL << group, node);
-        char why[CLUSTER_TEXT_SIZE];
-        enum reason_code code = cluster_eligibility(core->cluster, group, node, why, sizeof(why));
+        const char *cause = find_start_problem(core, s, s->group[group].with | 1ULL << group, node);
+        enum reason_code code = cluster_eligibility(c, group, node, buffer, CLUSTER_TEXT_SIZE);
 
         if (code != CODE_ELIGIBLE && (code != CODE_NODE_DEGRADED || !cause))
-                cause = why;
-        else if (!cause && planned_verification_on_node(core->cluster, group, node) != VERIFICATION_PASSED)
-                cause = "its checks have not passed yet";
-        else if (!cause)
-                cause = "its capacity or a constraint leaves no room for the group";
-        append_formatted(text, size, "%s: %s", core->config->node[node].name, cause);
+                return buffer;
+        if (cause)
+                return cause;
+        return (is_target || s->group[group].everywhere) &&
+                               planned_verification_on_node(c, group, node) != VERIFICATION_PASSED
+                       ? "its checks have not passed yet"
+                       : "its capacity or a constraint leaves no room for the group";
 }
 
 static const char *describe_pin(const struct core *core, uint8_t owner)
@@ -51,7 +52,7 @@ static const char *describe_pin(const struct core *core, uint8_t owner)
 bool core_describe_outage(const struct core *core, struct planned_obstacle obstacle, uint8_t node, char *text,
                           size_t size)
 {
-        char reasons[OUTAGE_TEXT_SIZE - 200] = "", more[32] = "";
+        char reasons[OUTAGE_TEXT_SIZE - 200] = "", more[32] = "", buffer[CLUSTER_TEXT_SIZE];
 
         if (!obstacle.groups)
                 return false;
@@ -67,8 +68,11 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
         for (uint8_t i = 0; i < g->node_count; i++) {
                 if (obstacle.target == NODE_NONE ? g->node[i] == node : g->node[i] != obstacle.target)
                         continue;
-                append_formatted(reasons, sizeof(reasons), "%s", reasons[0] ? "; " : "");
-                append_node_obstacle(core, group, g->node[i], reasons, sizeof(reasons));
+                append_formatted(reasons, sizeof(reasons), "%s%s: %s", reasons[0] ? "; " : "",
+                                 core->config->node[g->node[i]].name,
+                                 core_describe_node_obstacle(core, core->cluster, core->settings, group,
+                                                             g->node[i], g->node[i] == obstacle.target,
+                                                             buffer));
         }
         if (obstacle.groups & (obstacle.groups - 1))
                 text_format(more, sizeof(more), " and %d more", __builtin_popcountll(obstacle.groups) - 1);

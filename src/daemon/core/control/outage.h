@@ -10,3 +10,8 @@
  * no obstacle. */
 bool core_describe_outage(const struct core *core, struct planned_obstacle obstacle, uint8_t node, char *text,
                           size_t size);
+/* Returns why the node would not get the group. `c` and its settings `s` may be a preview (cluster/preview.h).
+ * `is_target`: placement has chosen the node. */
+const char *core_describe_node_obstacle(const struct core *core, const struct cluster *c,
+                                        const struct cluster_settings *s, uint8_t group, uint8_t node,
+                                        bool is_target, char buffer[static CLUSTER_TEXT_SIZE]);

@@ -3,12 +3,15 @@
 #include "daemon/core/status/simulate.h"
 
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
+#include "cluster/preview.h"
 #include "daemon/core/control/outage.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static const char *node_name_or_empty(const struct core *core, uint8_t node)
@@ -169,6 +172,56 @@ int core_simulate(void *user, const struct request *r, char *text, size_t size, 
                 json_array_append_new(*ret_cases, simulate_node_outage(core, (uint8_t)i, false));
         }
         return 0;
+}
+
+/* --- A change of the configuration --- */
+
+static json_t *list_excluded_nodes(const struct core *core, const struct cluster *c,
+                                   const struct cluster_settings *s, uint8_t group,
+                                   const struct placement *to)
+{
+        struct planned_obstacle o = {0};
+        char buffer[CLUSTER_TEXT_SIZE];
+        json_t *excluded = json_object();
+
+        if (!s->group[group].everywhere)
+                planned_predict_placement(c, group, to, &o);
+        /* A target whose checks are still pending is left to the verification of the change. */
+        bool stops = o.groups && (!o.temporary || o.target == NODE_NONE);
+        for (uint8_t i = 0; i < s->group[group].node_count; i++) {
+                uint8_t node = s->group[group].node[i];
+                enum reason_code code = cluster_eligibility(c, group, node, buffer, sizeof(buffer));
+                if (stops || code == CODE_NODE_OFFLINE || code == CODE_NODE_LEAVING ||
+                    code == CODE_NODE_STANDBY)
+                        json_object_set_new(excluded, s->node_name[node],
+                                            view_json_string(core_describe_node_obstacle(
+                                                    core, c, s, group, node, node == to->to, buffer)));
+        }
+        return excluded;
+}
+
+json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed)
+{
+        auto_free struct cluster_settings *s = malloc(sizeof(*s));
+        auto_free struct cluster *c = malloc(cluster_size());
+        struct placement to[CLUSTER_GROUPS_MAX];
+        uint64_t replaced = 0;
+
+        if (!s || !c)
+                return NULL;
+        core_build_cluster_settings(fresh, core->self, s);
+        for (uint8_t g = 0; g < s->group_count; g++)
+                replaced |= json_object_get(changed, s->group[g].name) ? 1ULL << g : 0;
+        cluster_preview_settings(core->cluster, s, replaced, c);
+        what_if_simulate(c, &(struct what_if_scenario){.group = CLUSTER_GROUPS_MAX, .is_planned = true}, to,
+                         NULL);
+        json_t *groups = json_object();
+        for (uint8_t g = 0; g < s->group_count; g++)
+                json_object_set_new(groups, s->group[g].name,
+                                    json_pack("{s:s, s:o}", "node",
+                                              to[g].to == NODE_NONE ? "" : s->node_name[to[g].to], "excluded",
+                                              list_excluded_nodes(core, c, s, g, &to[g])));
+        return groups;
 }
 
 /* --- Groups that further failures would stop, although a quorum remains --- */

@@ -10,6 +10,10 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
  * node has stopped. If `can_fence` is false, fence devices are assumed not to work. */
 bool core_failover_would_be_blocked(const struct core *core, const struct cluster_group *g, uint8_t node,
                                     bool can_fence);
+/* Predicts the placement under the configuration `fresh`, whose nodes have the indices in effect. `changed` has a member
+ * for each group whose resources change. Returns {GROUP: {"node": NODE or "", "excluded": {NODE: CAUSE}}}, or NULL.
+ * All nodes of a group are excluded if the change would stop it. */
+json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed);
 
 /* failover_forecast.c */
 /* Fills in, for each group in `v`, whether the group would survive the failure of its node. Also corrects the

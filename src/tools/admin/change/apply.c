@@ -511,8 +511,7 @@ static bool predict_groups(struct apply_transaction *apply, char why[static ADMI
 
         if (status)
                 admin_watch_serving_groups(status, &apply->watch);
-        return status &&
-               admin_judge_start_obstacles(apply->session, apply->fresh, status, &apply->watch, why);
+        return status && admin_judge_start_obstacles(apply->session, apply->fresh, &apply->watch, why);
 }
 
 static bool prepare_on_all_nodes(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])

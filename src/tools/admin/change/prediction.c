@@ -7,7 +7,6 @@
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "config/cluster_settings.h"
 #include "config/node_overrides.h"
 #include "config/output/diff.h"
 #include "config/output/secret.h"
@@ -17,7 +16,6 @@
 #include "resource/engine/prerequisites_probe.h"
 #include "tools/admin/snapshot.h"
 #include "tools/cli/check/obstacles.h"
-#include "tools/cli/failure_simulation.h"
 #include "tools/cli/probe_once.h"
 
 #include <errno.h>
@@ -391,30 +389,37 @@ static const json_t *find_reported_obstacle(const struct admin_session *s, const
         return NULL;
 }
 
-static bool judge_group(const struct admin_session *s, const struct config *fresh, const struct view *status,
-                        struct watched_group *watched, char why[static ADMIN_ERROR_SIZE])
+/* Returns havend's prediction for the group (core_simulate_config()), preferably from this node. Returns NULL if all
+ * nodes run an earlier release. */
+static const json_t *find_predicted_placement(const struct admin_session *s, const char *group)
 {
-        const struct view_group *now = view_find_group(status, watched->name);
-        const struct config_group *g = &fresh->group[config_find_group(fresh, watched->name)];
+        const json_t *all = NULL;
+
+        for (int i = 0; i < s->count && !all; i++)
+                all = json_object_get(json_object_get(s->node[(s->self + i) % s->count].response, "check"),
+                                      "placement");
+        return json_object_get(all, group);
+}
+
+static bool judge_group(const struct admin_session *s, const struct config_group *g,
+                        const struct config *fresh, struct watched_group *watched,
+                        char why[static ADMIN_ERROR_SIZE])
+{
+        const char *running_on = json_get_string(view_json_find(s->status, "groups", g->name), "running_on");
+        const json_t *excluded = json_object_get(find_predicted_placement(s, g->name), "excluded");
         char reasons[ADMIN_ERROR_SIZE] = "";
         bool has_node = false, check_fails = false;
 
         for (size_t i = 0; i < g->node_count; i++) {
                 const char *name = fresh->node[g->node[i]].name;
-                const struct view_node *node = view_find_node(status, name);
                 const json_t *obstacle = find_reported_obstacle(s, name, g->name);
-                bool runs = text_has_word(now->running_on, name);
-                bool is_usable = node && (runs || strcmp(node->state, "online") == 0);
-                has_node |= is_usable && !obstacle;
+                const char *cause =
+                        obstacle ? json_get_string(obstacle, "text") : json_get_string(excluded, name);
+                has_node |= !cause[0];
                 check_fails |= json_get_bool(obstacle, "is_check");
-                watched->may_fail_over |= runs && obstacle;
-                if (obstacle || !is_usable)
-                        admin_fail(reasons, "%s\n  on %s: %s%s", reasons, name,
-                                   obstacle ? "" : "the node is ",
-                                   obstacle                              ? json_get_string(obstacle, "text")
-                                   : !node                               ? "new"
-                                   : strcmp(node->state, "standby") == 0 ? "in standby"
-                                                                         : node->state);
+                watched->may_fail_over |= obstacle && text_has_word(running_on, name);
+                if (cause[0])
+                        admin_fail(reasons, "%s\n  on %s: %s", reasons, name, cause);
         }
         return (has_node && !check_fails) ||
                admin_fail(why, "%sgroup %s would %s:%s\n", why, g->name,
@@ -422,41 +427,18 @@ static bool judge_group(const struct admin_session *s, const struct config *fres
 }
 
 bool admin_judge_start_obstacles(const struct admin_session *s, const struct config *fresh,
-                                 const struct view *status, struct service_watch *watch,
-                                 char why[static ADMIN_ERROR_SIZE])
+                                 struct service_watch *watch, char why[static ADMIN_ERROR_SIZE])
 {
         why[0] = '\0';
-        for (size_t i = 0; i < watch->count; i++)
-                if (config_find_group(fresh, watch->group[i].name) >= 0)
-                        (void)judge_group(s, fresh, status, &watch->group[i], why);
+        for (size_t i = 0; i < watch->count; i++) {
+                int g = config_find_group(fresh, watch->group[i].name);
+                if (g >= 0)
+                        (void)judge_group(s, &fresh->group[g], fresh, &watch->group[i], why);
+        }
         return !why[0] || admin_fail(why, "%sto apply the change anyway, add --force", why);
 }
 
 /* --- Effects --- */
-
-/* Predicts the effects of `haven apply` on the groups by simulating their placement under the old and the new
- * configuration. */
-
-static void save_no_failure_case(void *user, const struct prove_scenario *scenario)
-{
-        if (scenario->failed_count == 0)
-                *(struct prove_scenario *)user = *scenario;
-}
-
-/* Computes where the groups run when all nodes are online. */
-static void compute_healthy_placement(const struct config *c, struct prove_scenario *ret_case)
-{
-        auto_free struct cluster_settings *settings = config_xcalloc(1, sizeof(*settings));
-
-        config_to_cluster_settings(c, settings);
-        settings->arbiter = c->node_count % 2 ? CLUSTER_ARBITER_ABSENT : CLUSTER_ARBITER_WEAK;
-        prove_simulate_failures(settings, save_no_failure_case, ret_case);
-}
-
-static const char *preferred_node(const struct config *c, const struct prove_scenario *placed, int group)
-{
-        return placed->running_on[group] ? c->node[__builtin_ctzll(placed->running_on[group])].name : "";
-}
 
 static const char *find_group_owner(const json_t *status, const char *group)
 {
@@ -541,16 +523,14 @@ static const char *find_restart_cause(const struct admin_session *s, const struc
 json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
                               const json_t *changed)
 {
-        auto_free struct prove_scenario *placed = config_xcalloc(2, sizeof(*placed));
         json_t *effects = json_array();
 
-        compute_healthy_placement(s->config, &placed[0]);
-        compute_healthy_placement(fresh, &placed[1]);
         for (int i = 0; i < (int)fresh->group_count; i++) {
                 const struct config_group *g = &fresh->group[i];
                 int old = config_find_group(s->config, g->name);
-                const char *owner = g->everywhere ? "" : find_group_owner(s->status, g->name),
-                           *best = preferred_node(fresh, &placed[1], i);
+                const char *owner = g->everywhere ? "" : find_group_owner(s->status, g->name);
+                const json_t *placement = find_predicted_placement(s, g->name);
+                const char *target = json_get_string(placement, "node");
                 int node = owner[0] ? config_find_node(fresh, owner) : -1;
                 const json_t *resources = json_object_get(changed, g->name);
                 const char *cause = has_only_addresses(g)
@@ -559,13 +539,14 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
 
                 if (old < 0)
                         add_effect(effects, g->name, "added", json_string("is added"));
-                else if (owner[0] && (node < 0 || !memchr(g->node, node, g->node_count)))
-                        add_effect(effects, g->name, "moves", json_sprintf("moves away from %s", owner));
-                else if (owner[0] && best[0] && g->policy.failback != FAILBACK_MANUAL &&
-                         strcmp(best, owner) != 0 &&
-                         strcmp(best, preferred_node(s->config, &placed[0], old)) != 0)
+                else if (owner[0] && target[0] && strcmp(target, owner) != 0)
                         add_effect(effects, g->name, "moves",
-                                   json_sprintf("moves from %s to %s if that node is eligible", owner, best));
+                                   json_sprintf("moves from %s to %s", owner, target));
+                else if (owner[0] && placement && !target[0])
+                        add_effect(effects, g->name, "moves",
+                                   json_sprintf("stops on %s, and starts on no other node", owner));
+                else if (owner[0] && !placement && (node < 0 || !memchr(g->node, node, g->node_count)))
+                        add_effect(effects, g->name, "moves", json_sprintf("moves away from %s", owner));
                 else if (resources)
                         add_effect(effects, g->name, "restarts",
                                    describe_restart(resources, changes_only_independent_resources(

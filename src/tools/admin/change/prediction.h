@@ -13,8 +13,7 @@ json_t *admin_find_start_obstacles(const struct daemon_options *o, const json_t 
 /* Runs on the coordinator, after the nodes have answered the request "prepare". Fails if a group in `watch` could
  * run on none of its nodes. Otherwise allows a failover for each group whose present node has an obstacle. */
 bool admin_judge_start_obstacles(const struct admin_session *s, const struct config *fresh,
-                                 const struct view *status, struct service_watch *watch,
-                                 char why[static ADMIN_ERROR_SIZE]);
+                                 struct service_watch *watch, char why[static ADMIN_ERROR_SIZE]);
 
 /* Predicts what the new configuration `fresh` does to each group. Returns [{"group": NAME, "effect": EFFECT,
  * "text": SENTENCE}, ...], where EFFECT is "added", "removed", "moves", "restarts" or "stays". `changed` is
