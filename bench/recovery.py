@@ -16,7 +16,7 @@ from lab import Lab, Machine, now, wait_for
 from lab.server import installed
 from recovery_subjects import ALL, Haven, SingleServer, Site
 
-LENGTHS = (5.0, 120.0)
+LENGTHS = None  # each fault has its own
 JOBS = 16
 RUNS = 3
 REQUEST_INTERVAL = 0.1
@@ -27,13 +27,14 @@ RECOVERY_TIMEOUT = 180
 
 
 class Client:
-    def __init__(self, site: Site, seconds: float) -> None:
+    def __init__(self, site: Site, seconds: float, fault: "Fault") -> None:
+        self.patience = fault.patience
         self.process = site.lab.add_client().start("client", sys.executable, recovery_client.__file__, site.address, REQUEST_INTERVAL,
-                                                   int(seconds / REQUEST_INTERVAL))
+                                                   int(seconds / REQUEST_INTERVAL), fault.patience, *fault.statuses)
 
     def requests(self) -> list[tuple[float, bool]]:
         """Returns when each request began and whether it was served, in order, up to the first that may still be open."""
-        decided = now() - 2 * recovery_client.TIMEOUT
+        decided = now() - recovery_client.TIMEOUT - self.patience
         rows = sorted((float(began), served == "1") for began, served in map(str.split, self.process.output().split("\n")[:-1]))
         return [row for row in rows if row[0] < decided]
 
@@ -83,6 +84,12 @@ def crash_repeatedly(site: Site, end: float) -> None:
             crash(killed)
 
 
+def change_pages(site: Site, mode: str, end: float) -> None:
+    site.set_backend_mode(mode)
+    sleep_until(end)
+    site.set_backend_mode("")
+
+
 @dataclasses.dataclass(frozen=True)
 class Fault:
     title: str
@@ -90,6 +97,16 @@ class Fault:
     bound: float  # seconds that haven may lose more than the single server
     has_helper: bool = False
     has_standby: bool = True
+    lengths: tuple[float, ...] = (5.0, 120.0)
+    has_controlled_backend: bool = False
+    patience: float = recovery_client.TIMEOUT  # seconds that the client waits for a response
+    statuses: tuple[int, ...] = (200,)  # with which the single server answers
+
+
+def harmless_event(title: str, mode: str, statuses: tuple[int, ...] = (200,)) -> Fault:
+    """Returns an event during which a single server answers every request."""
+    return Fault(title, lambda site, end: change_pages(site, mode, end), 0, lengths=(60.0,), has_controlled_backend=True, patience=12,
+                 statuses=statuses)
 
 
 FAULTS = {
@@ -97,6 +114,9 @@ FAULTS = {
     "dependency": Fault("Dependency prevents every start", lambda site, end: prevent_starts(site, "nginx", end), 10),
     "crashes": Fault("Repeated crashes on the last node", crash_repeatedly, 10, has_standby=False),
     "helper": Fault("Helper is broken everywhere", lambda site, end: prevent_starts(site, "helper", end), 2, has_helper=True),
+    "slow": harmless_event("Pages take 2 s", "2"),
+    "slower": harmless_event("Pages take 8 s", "8"),
+    "maintenance": harmless_event("Maintenance page", "maintenance", (200, 503)),
 }
 
 
@@ -123,8 +143,10 @@ def observe(site: Site, trial: Trial) -> None:
     def works(since: float, seconds: float) -> bool:
         return client.is_served(since, seconds) and (not site.has_helper or bool(site.running("helper")))
 
+    if fault.has_controlled_backend:
+        site.use_controlled_backend()
     site.start()
-    client, began = Client(site, 2 * SETUP_TIMEOUT + trial.length + 2 * RECOVERY_TIMEOUT), now()
+    client, began = Client(site, 2 * SETUP_TIMEOUT + trial.length + 2 * RECOVERY_TIMEOUT, fault), now()
     wait_for(lambda: works(began, 3), SETUP_TIMEOUT, "the client is served", 0.5)
     standbys = [machine for machine in site.lab.nodes if not machine.holds(site.address)]
     if standbys and not fault.has_standby:
@@ -172,7 +194,7 @@ def table(kinds: list[type[Site]], trials: list[Trial], a: argparse.Namespace) -
     lines = ["| Lost time, s: median (maximum) | %s | haven's excess and its limit |" % " | ".join(kind.title for kind in kinds),
              "|---|%s" % ("---:|" * (len(kinds) + 1))]
     for name in a.faults:
-        for length in a.lengths:
+        for length in a.lengths or FAULTS[name].lengths:
             cell = {kind: [t for t in trials if (t.product, t.fault, t.length) == (kind.name, name, length)] for kind in kinds}
             lines.append("| %s, %g s | %s | %s |" % (FAULTS[name].title, length, " | ".join(map(result_text, cell.values())),
                                                      verdict(cell.get(Haven, []), cell.get(SingleServer, []), FAULTS[name].bound)))
@@ -184,9 +206,9 @@ def main(a: argparse.Namespace) -> int:
     begin, kinds = time.monotonic(), disturbances.available([ALL[name] for name in a.subjects])
     if Haven in kinds:
         installed()  # once for all trials, which inherit the result
-    trials = disturbances.run_in_parallel(run_trial, [
-        Trial(kind.name, name, length, run + 1) for length in sorted(a.lengths, reverse=True) for run in range(a.runs)
-        for name in a.faults for kind in kinds], kinds, a)
+    planned = [Trial(kind.name, name, length, run + 1) for run in range(a.runs) for name in a.faults
+               for length in a.lengths or FAULTS[name].lengths for kind in kinds]
+    trials = disturbances.run_in_parallel(run_trial, sorted(planned, key=lambda trial: -trial.length), kinds, a)
     print(table(kinds, trials, a), end="\n\n")
     loads = [trial.load for trial in trials if not trial.error]
     for trial in trials:

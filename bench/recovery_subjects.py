@@ -2,11 +2,12 @@
 
 The site is nginx as a reverse proxy behind a virtual IP. A second nginx, the helper, stands for a program that clients do not need."""
 import shutil
+import sys
 from pathlib import Path
 from typing import Optional
 
 from disturbance_subjects import SETUP_TIMEOUT
-from lab import Lab, Machine, Process, wait_for
+from lab import Lab, Machine, Process, pages, wait_for
 from lab.server import Server, Servers
 from subjects import haven, pacemaker
 
@@ -124,6 +125,14 @@ class Site:
 
     def start_backend(self) -> None:
         self.backend = self.backend_machine.start("backend", "nginx", "-c", self.config("backend"), "-g", "daemon off;")
+
+    def use_controlled_backend(self) -> None:
+        """Replaces the back end with one that obeys set_backend_mode()."""
+        self.backend.stop()
+        self.backend = self.backend_machine.serve("pages", sys.executable, "-I", pages.__file__, 80, Path(self.lab.directory, "mode"))
+
+    def set_backend_mode(self, mode: str) -> None:
+        pages.set_mode(Path(self.lab.directory, "mode"), mode)
 
     def running(self, program: str) -> list[tuple[Machine, int]]:
         """Returns each node on which the program runs, with the ID that its master process has there."""
