@@ -93,9 +93,12 @@ static void convert_check(struct ldirectord_importer *l, struct import_item *in,
         for (size_t i = 0; (setting = schema_next_setting("check", kind, &i));) {
                 char *text = config_format_setting(setting, &(struct setting_target){.object = (void *)c}),
                      *usual = config_format_setting(setting, &(struct setting_target){.object = &plain});
-                bool is_plain = !text || (usual && strcmp(text, usual) == 0) || setting->defaults_to_host ||
-                                strcmp(setting->name, "name") == 0 ||
-                                (strcmp(setting->name, "port") == 0 && strcmp(text, port) == 0);
+                /* An omitted timeout would not mean its default, but patience. */
+                bool is_plain =
+                        !text ||
+                        (usual && strcmp(text, usual) == 0 && strcmp(setting->name, "timeout") != 0) ||
+                        setting->defaults_to_host || strcmp(setting->name, "name") == 0 ||
+                        (strcmp(setting->name, "port") == 0 && strcmp(text, port) == 0);
                 free(usual);
                 if (!is_plain && filter_password_setting(l, check, setting)) {
                         struct value_strings values = {0};
