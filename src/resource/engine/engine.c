@@ -560,6 +560,14 @@ bool engine_is_restarting(const struct engine *e, int group)
         return g->was_fully_started && (g->recovering || g->reloading);
 }
 
+void engine_on_hang(struct engine *e, int group)
+{
+        const struct resource_group *g = group_at(e, group);
+
+        for (size_t i = 0; i < g->count; i++)
+                g->resource[i]->hung_at = instant_now();
+}
+
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at)
 {
         const struct resource_group *g = group_at(e, group);

@@ -211,6 +211,8 @@ uint32_t engine_kept_connections(struct engine *e, int group);
 /* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
  * group in place, or reports ENGINE_FAILED if no restart is allowed. With `keep`, a group that cannot be restarted keeps running instead of failing, and the result is true. */
 bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep);
+/* Reports that the group's service has stopped responding, which shortens the stop of warm programs that follows. */
+void engine_on_hang(struct engine *e, int group);
 /* Returns whether an administrator's restart of a resource explains why a check has not passed since `passed_at`.
  * After the restart, the resource has its start timeout to become ready. */
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at);

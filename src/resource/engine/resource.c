@@ -266,13 +266,24 @@ void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)
         r->epoch = epoch;
         r->probe = probe;
         r->needs_repair = false;
+        r->hung_at = INSTANT_LONG_AGO;
         enter_state(r, RESOURCE_STARTING, r->config.start_timeout);
         r->ops->start(r);
 }
 
+/* A hung program rarely exits when asked. A warm one holds no exclusive data, so killing it early is safe. */
+static span choose_stop_timeout(const struct resource *r)
+{
+        bool is_killable = r->config.kind == RESOURCE_SERVICE || r->config.kind == RESOURCE_PROCESS;
+        bool is_hung = r->hung_at.us && span_between(r->hung_at, instant_now()).us < span_s(15).us;
+
+        return is_hung && is_killable && r->config.warm ? span_min(r->config.stop_timeout, span_s(2))
+                                                        : r->config.stop_timeout;
+}
+
 void resource_stop(struct resource *r)
 {
-        enter_state(r, RESOURCE_STOPPING, r->config.stop_timeout);
+        enter_state(r, RESOURCE_STOPPING, choose_stop_timeout(r));
         r->ops->stop(r);
 }
 

@@ -222,6 +222,7 @@ struct resource {
         bool seen_running; /* The cached value of resource_was_seen_running(). */
         /* When the last restart or reload by an administrator ended; INSTANT_NEVER during one, 0 if there was none. */
         instant external_restart_end;
+        instant hung_at; /* When a health check last found the group hung, or 0. */
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;

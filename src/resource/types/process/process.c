@@ -611,6 +611,8 @@ static void process_resource_stop(struct resource *r)
                 return;
         }
         send_stop_signal(p);
+        if (p->phase == PHASE_RUNNING)
+                (void)child_signal_process(p->guard, SIGCONT); /* A suspended process could not exit. */
         /* Thaw the process even if `frozen` is not set, because it may have been frozen before haven-core
          * restarted. If thawing fails, the stop times out and sends SIGKILL, which also works on a frozen
          * process. */
