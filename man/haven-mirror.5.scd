@@ -374,7 +374,9 @@ needs the space.
 
 A replica reports *mirror-mass-deletion* if the directory shrinks within ten minutes by more than a third (at least 50 files), by 90% (at
 least 10 files), or by 100,000 files. Replication continues. The problem ends when 90% of that number are back, or after an hour or
-*keep-deleted*, whichever is shorter.
+*keep-deleted*, whichever is shorter. Files that were added in the last 10 to 20 minutes do not count. A mirror whose directory has the
+sticky bit and is writable by everyone, such as PHP's session directory, never has this problem. For another directory that is emptied
+regularly, add "mirror-mass-deletion _DIRECTORY_" to the cluster's *accept* setting.
 
 # QUARANTINED FILES
 

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 #include <xxhash.h>
 
@@ -101,23 +102,28 @@ static void arrivals_expire(struct arrivals *a)
 
 /* --- The thresholds of a mass deletion --- */
 
-/* Returns true if the loss of `lost` out of `peak` files is a mass deletion. The limits are high enough to
- * ignore routine deletions, such as removing one of several releases of an application, or expiring the files
- * in a session directory. */
-static bool is_mass_deletion(uint64_t lost, uint64_t peak)
+/* Returns true if the loss of `lost` out of `base` files is a mass deletion. The limits are high enough to
+ * ignore routine deletions, such as removing one of several releases of an application. */
+static bool is_mass_deletion(uint64_t lost, uint64_t base)
 {
-        return lost >= 100000 || (lost >= 50 && 3 * lost > peak) || (lost >= 10 && 10 * lost >= 9 * peak);
+        return lost >= 100000 || (lost >= 50 && 3 * lost > base) || (lost >= 10 && 10 * lost >= 9 * base);
 }
 
 void mass_deletion_update(struct mass_deletion *d, int64_t now_ms, uint64_t deleted, uint64_t files)
 {
-        if (!d->raised_ms && (!d->window_start_ms || now_ms - d->window_start_ms > MASS_DELETION_WINDOW_MS))
-                *d = (struct mass_deletion){.window_start_ms = now_ms};
+        bool is_known = d->window_start_ms && now_ms - d->counted_ms <= MASS_DELETION_WINDOW_MS;
+
+        if (!d->raised_ms && (!is_known || now_ms - d->window_start_ms > MASS_DELETION_WINDOW_MS)) {
+                uint64_t before = is_known ? d->files : files + deleted;
+                *d = (struct mass_deletion){.window_start_ms = now_ms,
+                                            .initial = before,
+                                            .base = is_known ? MIN(before, d->initial) : before};
+        }
+        d->counted_ms = now_ms;
+        d->files = files;
         d->deleted += deleted;
-        if (files + deleted > d->peak)
-                d->peak = files + deleted;
-        d->lost = d->peak - files < d->deleted ? d->peak - files : d->deleted;
-        if (d->lost > d->reported + d->reported / 10 && is_mass_deletion(d->lost, d->peak)) {
+        d->lost = files < d->base ? MIN(d->base - files, d->deleted) : 0;
+        if (d->lost > d->reported + d->reported / 10 && is_mass_deletion(d->lost, d->base)) {
                 d->raised_ms = now_ms;
                 d->reported = d->lost;
         } else if (d->raised_ms && d->lost <= d->reported / 10) {
@@ -319,7 +325,7 @@ static void report_mass_deletion(const struct applier *c, bool was_raised)
                 return;
         }
         text_format(cause, sizeof(cause), "%llu of %llu files were deleted; %s",
-                    (unsigned long long)d->mass_deletion.lost, (unsigned long long)d->mass_deletion.peak,
+                    (unsigned long long)d->mass_deletion.lost, (unsigned long long)d->mass_deletion.base,
                     d->keep_ms ? "'haven mirror deleted' lists those that the replicas still keep"
                                : "the replicas do not keep deleted files (setting keep-deleted = off)");
         mirror_problem_set(MASS_DELETION_PROBLEM, "%s", cause);
@@ -345,6 +351,14 @@ static void check_for_mass_deletion(struct applier *c, int64_t now)
         d->deleted = d->arrived = 0;
 }
 
+/* A directory with the mode of /tmp, such as that of PHP's sessions, is emptied regularly. */
+static bool is_for_temporary_files(const struct mirror_tree *tree)
+{
+        struct stat st;
+
+        return fstat(tree->root, &st) == 0 && st.st_mode & S_ISVTX && st.st_mode & S_IWOTH;
+}
+
 void deletions_housekeeping(struct applier *c)
 {
         struct deletion_tracker *d = c->deletions;
@@ -354,10 +368,13 @@ void deletions_housekeeping(struct applier *c)
                 return;
         forget_old_arrivals(c, now);
         pthread_mutex_lock(&d->lock);
-        bool due =
-                now >= d->next_count_ms && (d->deleted > 0 || (d->mass_deletion.raised_ms && d->arrived > 0));
+        bool is_outdated = !d->mass_deletion.counted_ms ||
+                           now - d->mass_deletion.counted_ms > MASS_DELETION_WINDOW_MS / 2;
+        bool due = now >= d->next_count_ms &&
+                   (d->deleted > 0 || (d->mass_deletion.raised_ms && d->arrived > 0) ||
+                    (is_outdated && c->local_history.count > 0));
         pthread_mutex_unlock(&d->lock);
-        if (due)
+        if (due && !is_for_temporary_files(c->tree))
                 check_for_mass_deletion(c, now);
         uint64_t dropped = d->keep_ms && now >= d->warn_ms ? trash_dropped_take_count() : 0;
         if (dropped > 0) {

@@ -40,9 +40,14 @@ void deletions_housekeeping(struct applier *c);
 /* The counters for detecting a mass deletion. A zeroed struct is the initial state. */
 struct mass_deletion {
         int64_t window_start_ms; /* start of the current time window, or 0 */
-        uint64_t peak;    /* the greatest number of files that the directory had in the current time window */
-        uint64_t deleted; /* files deleted in the current time window */
-        uint64_t lost;    /* net number of files that the directory has lost through deletions */
+        int64_t counted_ms;      /* time of the last update */
+        uint64_t files;          /* the number of files at that time */
+        uint64_t initial;        /* the number of files at the start of the current time window */
+        /* The smaller of `initial` and its value in the previous window. Files that have come and gone, as during
+         * an update of an application, are thus no loss, even if a window ends in between. */
+        uint64_t base;
+        uint64_t deleted;  /* files deleted in the current time window */
+        uint64_t lost;     /* net number of files that the directory has lost through deletions */
         uint64_t reported; /* the value that `lost` had at `raised_ms` */
         /* when a mass deletion was detected or was last found to have grown; 0 if there is none */
         int64_t raised_ms;

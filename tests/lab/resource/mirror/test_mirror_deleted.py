@@ -1,7 +1,9 @@
 """Replicas keep deleted files, and haven mirror restore brings them back."""
 import re
 
-from lab import health, wait_for
+import pytest
+
+from lab import health, now, wait_for
 
 from mirror_site import PATIENCE, WWW, Site
 
@@ -24,8 +26,7 @@ def deleted(s, node="alpha", *words):
 
 
 def test_a_deleted_directory_is_restored_with_its_attributes(cluster):
-    s = Site(cluster)
-    s.sh("alpha", SHOP)
+    s = Site(cluster, prepare='mkdir %s; cd %s; if [ "$(hostname)" = alpha ]; then %s fi' % (WWW, WWW, SHOP))
     s.mirror("alpha", "wait")
     files, description = s.files("alpha"), s.sh("alpha", DESCRIBE)
 
@@ -210,3 +211,18 @@ def test_restore_leaves_out_lock_files(cluster):
     s.mirror("alpha", "restore", WWW + "/app", "--since", "1h")
     assert sorted(s.files("alpha")) == ["app/.git/HEAD", "app/composer.lock", "index.html"]
     s.mirror("alpha", "restore", WWW + "/app/.git/index.lock")
+
+
+@pytest.mark.parametrize("mode, before, added", [("755", 200, 400), ("1733", 200, 0)], ids=["update", "sessions"])
+def test_a_routine_cleanup_is_no_mass_deletion(cluster, mode, before, added):
+    s = Site(cluster, prepare='mkdir -m %s %s; cd %s; [ "$(hostname)" != alpha ] || for i in $(seq %d); do echo $i >$i.old; done'
+             % (mode, WWW, WWW, before))
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "for i in $(seq %d); do echo new $i >$i.new; done" % added)
+    s.mirror("alpha", "wait")
+    s.sh("alpha", "rm *.new" if added else "rm *.old")
+    wait_for(lambda: len(deleted(s)) == (added or before), PATIENCE, "the replica has applied the deletions")
+    until = now() + 5  # The replica counts its files about once a second.
+    while now() < until:
+        s.mirror("alpha", "wait")
+        assert "files were deleted" not in s.c["beta"].log()

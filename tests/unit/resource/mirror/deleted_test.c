@@ -49,6 +49,23 @@ static void a_slow_deletion_adds_up_and_ends_with_the_restore(void **state)
         assert_int_equal(d.raised_ms, 0);
 }
 
+/* An application unpacks an update beside its files, and later removes it. */
+static void temporary_files_are_not_a_mass_deletion(void **state)
+{
+        for (int64_t begin = 1000; begin < 3 * MASS_DELETION_WINDOW_MS; begin += 10000) {
+                struct mass_deletion d = {0};
+                for (int64_t ms = 1; ms <= begin; ms += 60000)
+                        mass_deletion_update(&d, ms, 0, 6000);
+                mass_deletion_update(&d, begin + 10000, 1, 10000);
+                mass_deletion_update(&d, begin + 30000, 1, 10000);
+                mass_deletion_update(&d, begin + 50000, 4000, 6000);
+                assert_int_equal(d.raised_ms, 0);
+                mass_deletion_update(&d, begin + 60000, 4000, 2000);
+                assert_int_equal(d.lost, 4000);
+                assert_int_not_equal(d.raised_ms, 0);
+        }
+}
+
 static void generations_keep_their_names(void **state)
 {
         char name[TRASH_GENERATION_SIZE];
@@ -80,6 +97,7 @@ int main(void)
                 cmocka_unit_test(only_a_large_share_is_a_mass_deletion),
                 cmocka_unit_test(turnover_is_not_a_mass_deletion),
                 cmocka_unit_test(a_slow_deletion_adds_up_and_ends_with_the_restore),
+                cmocka_unit_test(temporary_files_are_not_a_mass_deletion),
                 cmocka_unit_test(generations_keep_their_names),
                 cmocka_unit_test(names_that_are_not_text_keep_their_bytes),
         };
