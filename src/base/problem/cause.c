@@ -20,6 +20,7 @@ static const struct rule {
         {"no-failover", "failure-recorded replica-not-synchronous mirror-replica-ineligible"},
         {"quorum-at-risk no-failover replica-not-synchronous mirror-replica-ineligible", "node-offline"},
         {"quorum-at-risk", "arbiter-unreachable node-cannot-vote state-unwritable"},
+        {"mirror-replication-stalled", "group-not-running"},
         {"group-unreachable", "port-filtered"},
         {"firewall-differs", "port-filtered forwarding-differs"},
         {"admin-port-filtered", "interface-down link-down link-one-way"},

@@ -2,6 +2,7 @@
 #include "base/problem/list.h"
 
 #include "base/bytes.h"
+#include "base/parse.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -63,8 +64,12 @@ static size_t lower_bound(const struct problem_list *list, const struct problem 
 static void merge_problem(struct problem *known, const struct problem *other, const char *reporter)
 {
         struct problem before = *known;
+        /* Only the node that runs a group can add the details of its resources to the common cause. */
+        bool knows_more = strcmp(other->node, reporter) == 0 ||
+                          (!other->node[0] && strlen(other->cause) > strlen(known->cause) &&
+                           text_starts_with(other->cause, known->cause));
 
-        if (other->confirmed != known->confirmed ? other->confirmed : strcmp(other->node, reporter) == 0)
+        if (other->confirmed != known->confirmed ? other->confirmed : knows_more)
                 *known = *other;
         known->since_us = before.since_us < other->since_us ? before.since_us : other->since_us;
         if (before.confirmed != other->confirmed)

@@ -30,6 +30,25 @@ static bool is_transient_state(enum group_state state, enum reason_code code)
         }
 }
 
+/* Appends the status of the resource for which the group's start is waiting on this node. */
+static void quote_starting_resource(const struct core *core, int group, struct problem *p)
+{
+        const struct config_group *g = &core->config->group[group];
+        size_t used = strlen(p->cause);
+
+        if (g->everywhere || !cluster_holds_group(core->cluster, g->id))
+                return;
+        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
+                struct engine_resource_view r = engine_get_resource_view(core->engine, group, i);
+                if (config_resource_is_independent(&g->resource[i]) || !r.text || !r.text[0] ||
+                    !text_has_word("starting failed", r.state))
+                        continue;
+                text_format(p->cause + used, sizeof(p->cause) - used, "; %s %s on %s: %s", r.kind, r.name,
+                            core->config->node[core->self].name, r.text);
+                return;
+        }
+}
+
 static struct problem *raise_group_state_problem(const struct core *core, int group, enum group_state state,
                                                  const struct state_reason *reason,
                                                  const struct problem_sink *to)
@@ -52,6 +71,8 @@ static struct problem *raise_group_state_problem(const struct core *core, int gr
                                   state == GROUP_FAILED ? "has" : "is", cluster_group_state_name(state),
                                   to->node[0] ? " on " : "", to->node, reason->text[0] ? ": " : "",
                                   reason->text);
+        if (state == GROUP_STARTING)
+                quote_starting_resource(core, group, p);
         if (failed && cluster_is_retrying_group(core->cluster, (uint8_t)group))
                 problem_set_remedy(
                         p,
