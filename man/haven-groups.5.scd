@@ -175,6 +175,10 @@ order.
 	A node runs one call at a time for each group, for as long as the call needs. haven kills a call only if it has run for a minute and the
 	state has changed. A call that exceeds a minute raises *notify-slow*, and one that fails or is killed *notify-failed*. Default: none.
 
+*same* = {_PATH_, ...}
+	Up to 32 files and directories that must be equal on the group's nodes, such as _/etc/nginx_. haven reports a difference as
+	*same-path-differs*, and never copies by itself; see *EQUAL FILES*. Default: none.
+
 *reads* = _NAME_
 	Another group, which contains a database (*haven-databases*(5)). This group runs on a node with a readable replica of that database, or
 	else on the primary. Default: none.

@@ -296,6 +296,7 @@ void config_free(struct config *c)
                         config_check_destroy(&group->check[i]);
                 free(group->check);
                 argv_free(group->notify);
+                argv_free(group->same);
                 argv_free(group->with);
                 argv_free(group->apart);
                 argv_free(group->after);

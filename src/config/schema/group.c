@@ -2,6 +2,7 @@
 #include "config/node_attributes.h"
 #include "config/resource/mirror.h"
 #include "config/resource/replicas.h"
+#include "config/same.h"
 #include "config/schema/schema.h"
 
 #include "base/text.h"
@@ -87,6 +88,9 @@ const struct config_setting schema_group_settings[] = {
          .help = "number of nodes that run the group if everywhere = yes; default: all"},
         {"group", "notify", &value_type_command, .offset = GROUP_OFFSET(notify), .default_value = "",
          .help = "command to run on a node when its role changes", .original_default = ""},
+        {"group", "same", &value_type_same_paths, .is_list = true, .offset = GROUP_OFFSET(same),
+         .default_value = "", .original_default = "",
+         .help = "files and directories that must be equal on the group's nodes"},
         {"group", "reads", &value_type_name, .offset = GROUP_OFFSET(reads), .max = NAME_SIZE,
          .default_value = "", .original_default = "",
          .help = "database group on whose replicas this group runs"},

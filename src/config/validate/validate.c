@@ -9,6 +9,7 @@
 #include "config/resource/mac.h"
 #include "config/resource/ocf.h"
 #include "config/resource_type.h"
+#include "config/same.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -565,6 +566,7 @@ void config_validate(struct config_tree *t, const struct config *c)
         validate_runs_in(t, c);
         config_validate_independent_resources(t, c);
         config_validate_constraints(t, c);
+        config_validate_same_paths(t, c);
         config_validate_directors(t, c);
         config_validate_watches(t, c);
         validate_web(t, c);

@@ -235,6 +235,8 @@ static void report_file(struct inspection *in, const struct program *p, const ch
 {
         char object[PATH_MAX];
 
+        if (inspect_is_same_path(p->group, path)) /* That is the problem same-path-differs. */
+                return;
         text_format(object, sizeof(object), "file %s", path);
         inspect_report(in, "service-file-differs", p, object, "this file of %s %s %s", p->object, how,
                        json_get_string(p->group, "owner"));

@@ -12,8 +12,9 @@
  *   offline   {NODE: address} of the nodes that send no heartbeats
  *   peers     {NODE: {address, links, description, has_scripts}} of the online nodes that share a group with
  *             this one; `links` has the addresses at which a node must admit `admin_port`
- *   groups    [{name, owner, is_standby, nodes, apart, ipv6, has_scripts, programs}]; `owner` is "" unless the
- *             group runs
+ *   groups    [{name, owner, is_standby, nodes, apart, ipv6, has_scripts, programs, same}]; `owner` is "" unless
+ *             the group runs
+ *   same      likewise, the groups that have the setting `same`, including those that run everywhere
  * A program is {object, unit} for a service, {object, cgroup, argv, environment, user} for a process, and
  * {object, data} for a database. It also has `test`, `optional`, and `after_mount` and `after_program` for what
  * starts before it.
@@ -120,7 +121,10 @@ void inspect_interfaces(struct inspection *in);     /* Requires inspect_network(
 void inspect_firewall_rules(struct inspection *in); /* Requires inspect_network(). */
 void inspect_mounts(struct inspection *in);
 void inspect_boot(struct inspection *in);
+void inspect_same_paths(struct inspection *in);
 
+/* same.c. Returns whether the group's setting `same` covers the path. */
+bool inspect_is_same_path(const json_t *group, const char *path);
 /* files.c. Returns false for the copies that editors leave behind, and for files that each machine generates. */
 bool inspect_is_compared_name(const char *name);
 /* ports.c. Returns whether a service or process of a group listens on the port. */

@@ -231,6 +231,7 @@ int main(void)
         parse_peer_descriptions(&in);
         inspect_boot(&in);
         inspect_programs(&in);
+        inspect_same_paths(&in);
         inspect_network(&in);
         inspect_interfaces(&in);
         inspect_mounts(&in);

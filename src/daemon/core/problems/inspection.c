@@ -56,7 +56,7 @@ static const struct problem_type *const finding_types[] = {
         &problem_havend_would_not_start, &problem_havend_not_enabled,
         &problem_admin_port_filtered,    &problem_firewall_differs,
         &problem_backend_unreachable,    &problem_network_differs,
-        &problem_inspection_incomplete};
+        &problem_inspection_incomplete,  &problem_same_path_differs};
 
 /* Builds the request for haven-inspect. monitor/inspect/inspect.h describes its members. */
 
@@ -172,10 +172,11 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
         for (size_t i = 0; i < c->group_count; i++)
                 if (core->settings->group[group].apart >> i & 1)
                         json_array_append_new(apart, json_string(c->group[i].name));
-        return json_pack("{s:s, s:s, s:b, s:o, s:o, s:s, s:b, s:o}", "name", g->name, "owner",
+        return json_pack("{s:s, s:s, s:b, s:o, s:o, s:s, s:b, s:o, s:o*}", "name", g->name, "owner",
                          owner < 0 ? "" : c->node[owner].name, "is_standby", core_is_standby_for(core, group),
                          "nodes", nodes, "apart", apart, "ipv6", find_ipv6_interface(g), "has_scripts",
-                         has_scripts(g), "programs", programs_to_json(core, g));
+                         has_scripts(g), "programs", programs_to_json(core, g), "same",
+                         strings_to_json(g->same));
 }
 
 /* Returns the node's address on the network of a virtual IP, where clients would reach it, or else its first
@@ -215,7 +216,8 @@ static json_t *peer_to_json(const struct core *core, int node, const uint8_t *de
 
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
-                shares |= is_member(g, node) && is_member(g, core->self);
+                shares |= (!g->everywhere || g->same) && core_group_has_node(g, node) &&
+                          core_group_has_node(g, core->self);
                 runs_scripts |= has_scripts(g) && core_group_running_node(core, (int)i, now) == node;
         }
         return shares ? json_pack("{s:o*, s:o, s:o*, s:b}", "address", node_address_to_json(c, node), "links",
@@ -264,13 +266,15 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
 {
         const struct config *c = core->config;
         json_t *groups = json_array(), *provided = json_array(), *peers = json_object(),
-               *offline = json_object();
+               *offline = json_object(), *same = json_array();
         char path[PATH_MAX];
         size_t size;
 
         for (size_t g = 0; g < c->group_count; g++) {
                 if (is_member(&c->group[g], core->self))
                         json_array_append_new(groups, group_to_json(core, (int)g, now));
+                if (c->group[g].same && core_group_has_node(&c->group[g], core->self))
+                        json_array_append_new(same, group_to_json(core, (int)g, now));
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (resource_provides_directory(&c->group[g].resource[i], path))
                                 json_array_append_new(provided, json_string(path));
@@ -289,6 +293,7 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
         json_t *request = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o}", "self", c->node[core->self].name,
                                     "secret", core->data_secret, "boot", boot_to_json(core), "provided",
                                     provided, "offline", offline, "peers", peers, "groups", groups);
+        json_object_set_new(request, "same", same);
         add_addresses(request, c);
         return request;
 }
