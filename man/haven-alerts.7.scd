@@ -19,7 +19,39 @@ are unknown until their checks succeed.
 A service becomes *unknown* again if a check cannot be run *fall* times in a row, for example because its plugin is missing. That causes a
 notification.
 
-# WHEN NOTIFICATIONS ARE SENT
+# INCIDENTS
+
+An incident is a failure with its consequences. It begins with a problem in *haven health*, with the failure of a node or a group, however
+brief, or with the failure of a watched service. An alert reports the beginning once. While the incident is not acknowledged, *failing*
+follows at the interval *every*. An alert with *unacknowledged* reports only an incident that has lasted that long. *haven ack* causes
+*acknowledged*, and *haven silence* postpones the report. The end is sent to each alert that has reported the beginning.
+
+The failure of a node, a group, a real server or a virtual service is reported as *down* and *up*. A lost quorum is reported as *quorum*,
+and any other problem as *problem*; both end with *resolved*. So does a failure whose object was stopped, drained or removed.
+
+*Beginning.* haven waits until the failover has ended, for at most 30 s, so that one message has the failure and the *moved* groups. Its
+subject line names the most severe failure, and says whether clients are served:
+
+```
+[shop] web1 is offline; shop now runs on web2
+[shop] virtual service tcp 10.0.0.111:80 is down; lb is not serving clients
+```
+
+An incident that becomes more severe is reported again. A restart of havend or a change of leader repeats nothing.
+
+*Consequences.* A problem is not reported if *haven health* lists it under a cause, or if it is a symptom of the failure of a node or its
+network in the preceding two minutes. It is reported if it outlasts the cause by 40 s. An outage or an offline node is never a consequence.
+
+*Planned work.* Starts, switchovers, failbacks and the failures of a group in maintenance are not reported. A node that is in standby or
+detached may be offline, or have another problem, for 10 minutes.
+
+*End.* The problem must be absent for 5 s, or 40 s for most warnings. That time does not run while the recovery cannot be observed: while
+the node is offline, its readiness checks have no result, or the group or virtual service is down.
+
+*Flapping.* A second failure within 5 minutes is reported together with *flapping*. Further failures are reported only if they last a
+minute. The incident ends when the object has been up for twice the time between its failures, or for 5 minutes.
+
+# WATCHED SERVICES
 
 An alert sends one *down* notification for the failure of a watched service, as soon as all of these conditions hold:
 
@@ -32,27 +64,19 @@ An alert sends one *down* notification for the failure of a watched service, as 
 A notification also waits until the slowest check of any dependency could have failed, and after a dependency's recovery until the service's
 checks could have succeeded. If another node takes over the monitoring, the delay starts again.
 
-While the failure is not acknowledged, *failing* follows at the interval *every*. An acknowledgment causes *acknowledged*. The recovery
-causes *up* if this alert has reported the failure, regardless of the conditions above.
-
 An *unknown* notification is subject to the same conditions as *down*. *up* or *down* follows when the service can be checked again.
 
-Events of the cluster's own nodes and groups are reported at once, without these conditions. An alert with *unacknowledged* reports neither
-those events nor problems.
+Acknowledging or silencing a watched service also removes its failure from *haven health*.
 
-# PROBLEMS
+# EVENTS
 
-An alert with *on = {problem, resolved}* reports when any problem appears in *haven health* and when it disappears. With *down* as well, it
-can report one failure twice. An alert without *on* avoids that: it omits the problems that another type covers, such as an offline node,
-and those that are consequences of another problem. *period*, *after* and *every* do not apply to problems.
+An alert with *on* receives every event of the listed types at once, including consequences and planned work, unless the subject is
+silenced. With both *down* and *problem*, it can report one failure twice. Reminders and acknowledgments apply as above, and so does
+flapping if the list has that type. With *unacknowledged*, the alert reports incidents instead of events.
 
-The cluster sends one *problem* notification when the problem is confirmed, and another if it becomes more severe. A restart of havend or a
-change of leader does not repeat it. The text begins with the code and the severity, and ends with the remedy if it fits in 255 bytes. The
-subject is the affected watched service (_WATCH_:_SERVICE_) or group, or else the node. A problem of the whole cluster has no subject, so an
-alert with *for* does not report it.
-
-*resolved* is sent 5 seconds after the problem has disappeared, or 40 seconds for a warning. It is postponed while the affected node is
-offline or its readiness checks have no result. Acknowledging or silencing a watched service also removes its failure from the list.
+The text of a *problem* begins with the code and the severity, and ends with the remedy if it fits in 255 bytes. The subject is the affected
+watched service (_WATCH_:_SERVICE_) or group, or else the node. A problem of the whole cluster has no subject, so an alert with *for* does
+not report it.
 
 # BATCHING AND RATE LIMITS
 
@@ -63,12 +87,12 @@ and *resolved*) can use only three quarters of the limit, and are sent after tho
 
 # DELIVERY, RETRIES AND FAILOVER
 
-A notification is stored on disk until the leader has delivered it, and is copied to the other nodes in network heartbeats. Serial and disk
-links do not carry notifications. After a failed delivery, the leader retries after one second, and doubles the delay up to 15 minutes.
-*haven status* shows the undelivered notifications with the reason.
+A notification is stored on disk until it has been delivered, and is copied to the other nodes in network heartbeats. The leader delivers.
+If it fails, or has no connection after 4 s, each other online node tries in turn. If all fail, the leader retries after one second, and
+doubles the delay up to 15 minutes. *haven status* shows the undelivered notifications with the reason.
 
-A new leader waits at least one second, so that the previous leader can report what it has delivered. A node that has had no leader for ten
-seconds delivers those notifications itself of which no other node has a copy.
+A new leader waits at least one second, so that the previous leader can report what it has delivered. Serial and disk links do not carry
+notifications. A node that has had no network link to a leader for ten seconds reports what it sees itself.
 
 A permanently rejected message is not sent again. For mail, that is a 5xx reply after the body; for a webhook, a 4xx status that refers to
 the content, such as 400 or 413. haven splits a rejected batch to find the offending notification, and sends a reference to *haven events*
@@ -86,7 +110,7 @@ oldest informational notification, and last the oldest failure. Each drop is log
 
 # READINESS CHECKS
 
-Any node can become the leader, so every node tests each alert at startup, after a reload, and every 35 s. The test sends no notification.
+Any node may have to deliver, so every node tests each alert at startup, after a reload, and every 35 s. The test sends no notification.
 If it fails, *haven health* lists the problem *alert-not-ready*. The test verifies the following:
 
 - *exec* and *mon*: the program and its interpreter are executable. The program is not run.
@@ -165,21 +189,22 @@ types.
 	- *split*: haven has detected split brain, or has found that another machine uses one of its virtual IPs.
 	- *blocked*: the cluster cannot proceed until an operator intervenes.
 	- *failing*: a reported failure persists (a reminder; see the *every* setting).
-	- *flapping*: a service keeps failing and recovering.
+	- *flapping*: an object keeps failing and recovering.
 	- *fenced*: a node was powered off by fencing.
 	- *quorum*: quorum was lost.
 	- *acknowledged*: an operator has acknowledged a failure.
 	- *unknown*: a watched service cannot be checked.
-	- *problem*: *haven health* has a new problem; see *PROBLEMS*.
+	- *problem*: *haven health* has a new problem; see *EVENTS*.
 	- *resolved*: that problem has cleared.
 
-	Default: all types, without the problems that another type covers. A list of all types except *problem* and *resolved* means the same.
+	Default: the alert reports *INCIDENTS*, and the types *split*, *blocked* and *fenced*. A list of all types except *problem* and
+	*resolved* means the same.
 
 *for* = _LIST_
 	Restricts the alert to the listed watches, services (_WATCH_:_SERVICE_), groups and nodes. Default: all subjects.
 
 *period* = _LIST_
-	As in *watch service*. Default: always.
+	As in *watch service*, and only for watched services. Default: always.
 
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
 	How often or how long a watched service must fail before this alert reports it:

@@ -101,9 +101,9 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 
 # ACKNOWLEDGING AND SILENCING ALERTS
 
-_WHAT_ selects watched services (*haven-alerts*(7)): _WATCH_, _WATCH_:_SERVICE_, _WATCH_:_SERVICE_@_HOST_ or @_HOST_. These commands apply
-to the whole cluster, and their effect survives restarts and failovers. The comment _TEXT_, here and in *haven maintenance*, is one line of
-at most 63 bytes.
+_WHAT_ selects incidents (*haven-alerts*(7)): those of a node, a group, a real server (@_ADDRESS_[:_PORT_]), a current problem code or the
+whole cluster, or watched services as _WATCH_, _WATCH_:_SERVICE_, _WATCH_:_SERVICE_@_HOST_ or @_HOST_. These commands apply on all nodes,
+and their effect survives restarts and failovers. The comment _TEXT_, here and in *haven maintenance*, is one line of at most 63 bytes.
 
 *ack* _WHAT_ [_TEXT_]
 	Suppresses alerts about the current failures of _WHAT_ until they have ended, and tells the recipients who acknowledged them.

@@ -76,6 +76,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         }
         (void)alert_state_decode(file, data, n);
         try_records(data, n);
+        struct cluster_incident incident;
+        if (cluster_incident_decode(data, n, config, time.now, &incident))
+                assert(cluster_incident_encode(&incident, config, record) <= n);
         if (watch_apply_target_record(w, data, n, &time) >= 0)
                 (void)watch_encode_target(w, 0, record);
         if (watch_decode_suppression(data, n, SPAN_ZERO, &time, &mark) == 0)

@@ -1,6 +1,6 @@
 /* Publishes the events of haven-core: writes them to the log and the journal, sends them to subscribed
  * clients, and raises alerts. */
-#include "daemon/core/core.h"
+#include "daemon/core/monitoring/watch.h"
 
 #include "base/file.h"
 #include "base/log.h"
@@ -47,12 +47,14 @@ static unsigned alert_for_event(const struct core *core, const struct cluster_lo
         return 0;
 }
 
-static void publish_event(struct core *core, struct journal_entry entry, unsigned alert)
+static void publish_event(struct core *core, struct journal_entry entry, enum reason_code code,
+                          unsigned alert)
 {
         const char *kind = entry.kind, *subject = entry.subject, *text = entry.text;
         struct view_event e;
 
         log_info("%s%s%s: %s", kind, subject[0] ? " " : "", subject, text);
+        entry.code = reason_code_name(code);
         entry.wall_us = instant_wall_clock_us();
         bool lost = journal_append(core->journal, &entry, &e) < 0;
         if (lost && !core->journal_write_failed)
@@ -65,15 +67,13 @@ static void publish_event(struct core *core, struct journal_entry entry, unsigne
         if (core->readonly_api)
                 api_broadcast_event(core->readonly_api, &e);
         if (alert)
-                core_raise_alert(core, alert, kind, subject, text);
+                monitoring_on_event(core, alert, kind, code, subject, text);
 }
 
 void core_log_event(struct core *core, const char *kind, enum reason_code code, const char *subject,
                     unsigned alert, const char *text)
 {
-        publish_event(core,
-                      (struct journal_entry){
-                              .kind = kind, .code = reason_code_name(code), .subject = subject, .text = text},
+        publish_event(core, (struct journal_entry){.kind = kind, .subject = subject, .text = text}, code,
                       alert);
 }
 
@@ -143,9 +143,8 @@ void core_log_cluster_event(struct core *core, const struct cluster_log_entry *n
                 snprintf(epoch, sizeof(epoch), "%u.%u", note->epoch.term, note->epoch.n);
         publish_event(core,
                       (struct journal_entry){.kind = cluster_log_event_type_name(note->type),
-                                             .code = reason_code_name(note->code),
                                              .subject = note->subject,
                                              .text = text,
                                              .epoch = epoch},
-                      alert_for_event(core, note));
+                      note->code, alert_for_event(core, note));
 }

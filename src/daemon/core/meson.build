@@ -7,7 +7,7 @@ helpers += {'haven-core': {
                                 'control/lock_ownership.c', 'control/locks.c', 'control/restart.c', 'control/restart_resource.c',
                                 'control/run_cgroup.c', 'group/freezing.c', 'group/group.c', 'group/health.c', 'group/keep.c',
                                 'group/verification.c', 'control/drain.c', 'control/outage.c', 'group/maintenance.c', 'group/notify.c', 'group/ocf_attributes.c', 'group/replication.c', 'group/restart_times.c', 'group/run_commands.c',
-                                'group/start_times.c', 'monitoring/check_results.c', 'monitoring/problem_alerts.c', 'monitoring/watch.c', 'monitoring/watch_state.c', 'monitoring/watch_view.c',
+                                'group/start_times.c', 'monitoring/check_results.c', 'monitoring/incidents.c', 'monitoring/problem_alerts.c', 'monitoring/watch.c', 'monitoring/watch_state.c', 'monitoring/watch_view.c',
                                 'problems/addresses.c', 'problems/arbiter.c', 'problems/fencing.c', 'problems/groups.c', 'problems/links.c',
                                 'problems/monitoring.c', 'problems/nodes.c', 'problems/inspection.c',
                                 'problems/standby_checks.c', 'problems/problems.c', 'quorum/arbiter.c', 'quorum/arbiter_disk.c',

@@ -39,6 +39,7 @@
 #include <unistd.h>
 
 #define INPUT_MESSAGE_SIZE_MAX (1024 * 1024)
+#define IMPATIENT_CONNECT_US   3500000
 #define CA_FILE_SIZE_MAX       (512 * 1024)
 #define RESPONSE_SIZE_MAX      (64 * 1024) /* Maximum size of a webhook's response body. */
 #define RESPONSE_EXCERPT_SIZE  200         /* Bytes of the response that are kept for the error message. */
@@ -132,6 +133,17 @@ static bool read_message(struct alert_message *m)
 
 /* --- libcurl --- */
 
+/* Aborts a transfer that has no TCP connection after a few seconds. CURLOPT_CONNECTTIMEOUT would also limit the
+ * time for a mail server's greeting, which some servers delay on purpose. */
+static int on_progress(void *curl, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+{
+        curl_off_t connected_us = 0, elapsed_us = 0;
+
+        curl_easy_getinfo(curl, CURLINFO_CONNECT_TIME_T, &connected_us);
+        curl_easy_getinfo(curl, CURLINFO_TOTAL_TIME_T, &elapsed_us);
+        return connected_us == 0 && elapsed_us > IMPATIENT_CONNECT_US;
+}
+
 static void init_curl_handle(struct alert_message *m)
 {
         struct curl_blob ca = {.data = m->ca, .len = m->ca_size, .flags = CURL_BLOB_COPY};
@@ -143,6 +155,10 @@ static void init_curl_handle(struct alert_message *m)
         curl_easy_setopt(m->curl, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(m->curl, CURLOPT_CONNECT_ONLY, m->probe ? 1L : 0L);
         curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS, (long)json_get_integer(m->json, "timeout_ms"));
+        curl_easy_setopt(m->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
+        curl_easy_setopt(m->curl, CURLOPT_XFERINFODATA, m->curl);
+        curl_easy_setopt(m->curl, CURLOPT_NOPROGRESS,
+                         (long)!json_is_true(json_object_get(m->json, "impatient")));
         if (m->ca)
                 compat_curl_trust_certificates(m->curl, &ca);
 }

@@ -2,6 +2,7 @@
  * the rate limit and retries failed deliveries. */
 #include "monitor/alert/alert_queue.h"
 
+#include "base/bytes.h"
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/log.h"
@@ -51,6 +52,9 @@ struct alert_destination {
         instant retry_at;
         unsigned dropped; /* Notifications dropped since the last successful delivery. */
         instant dropped_at;
+        uint64_t
+                turn_clock; /* On the leader: the version of the record that names another node to deliver. */
+        instant turn_ends;
         char last_error[DELIVERY_REASON_SIZE];
 };
 
@@ -62,20 +66,16 @@ struct alert_queue {
         char program[512];
         struct alert_queue_hooks hooks;
         enum alert_queue_role role;
+        uint32_t role_sequence; /* alert_state_sequence() when the role began. */
+        uint32_t online_peers;
+        int leader;
+        bool hold;
         span first_retry_delay;
         struct alert_destination *destinations;
         uv_timer_t timer; /* The queue is freed after libuv has closed this handle. */
         uint32_t counter;
         int64_t newest_us; /* Timestamp of the latest notification created on this node. */
 };
-
-/* Returns true if the notification is only informational and needs no action: something has recovered, moved,
- * or been acknowledged or resolved. */
-static bool notification_is_informational(const struct notification *n)
-{
-        return n->event == ALERT_UP || n->event == ALERT_MOVED || n->event == ALERT_ACKNOWLEDGED ||
-               n->event == ALERT_RESOLVED;
-}
 
 /* Returns true if `n` should be dropped before `than` when the queue is full. */
 static bool notification_has_lower_priority(const struct notification *n, const struct notification *than)
@@ -134,6 +134,8 @@ static int64_t alert_pending_oldest_time(const struct alert_pending *list, size_
 }
 
 #define RETRY_DELAY_MAX            span_s(900)
+#define HOLD_MAX                   span_s(35)
+#define TURN_GRACE                 span_s(5)
 #define CLOCK_SETBACK_TOLERANCE_US 1000000LL
 /* How long to keep retrying a mail recipient whom the server rejected temporarily while accepting the other
  * recipients. Mail servers give up after the same time (RFC 5321 4.5.4.1). */
@@ -198,14 +200,15 @@ static bool read_notification(const struct alert_record *r, struct notification 
         return notification_decode(r->bytes, r->size, ret_notice) == 0;
 }
 
-/* Returns true if this node is responsible for delivering the notification. */
+/* Returns true if this node is responsible for the notification while it has the turn to deliver. */
 static bool should_deliver_locally(const struct alert_queue *queue, const struct alert_record *r)
 {
         switch (queue->role) {
-        case ALERT_QUEUE_STANDBY: return false;
+        case ALERT_QUEUE_STANDBY:
         case ALERT_QUEUE_LEADER: return true;
         case ALERT_QUEUE_LEADERLESS:
-                return r->from_peer == -1 && !alert_state_any_peer_has_record(queue->alert_state, r);
+                return r->from_peer == -1 && (r->seq > queue->role_sequence ||
+                                              !alert_state_any_peer_has_record(queue->alert_state, r));
         }
         return false;
 }
@@ -258,21 +261,21 @@ static void drop_least_important_notification(struct alert_queue *queue)
         alert_state_erase(queue->alert_state, victim->key, wall_clock_seconds());
 }
 
-void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
-                     const char *text, const char *id)
+void alert_queue_put(struct alert_queue *queue, int alert, struct notification n, const char *id)
 {
         const struct config_alert *a = &queue->config->alert[alert];
-        struct notification n = {.event = on, .wall_us = next_timestamp_us(queue)};
         uint8_t bytes[NOTIFICATION_RECORD_MAX];
-        uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id);
+        char unique[160];
 
+        n.wall_us = next_timestamp_us(queue);
+        text_format(unique, sizeof(unique), "%s %s %lld.%u", a->name, queue->config->node[queue->self].name,
+                    (long long)n.wall_us, ++queue->counter);
+        uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id ? id : unique);
         if (alert_state_get(queue->alert_state, key) != NULL ||
             alert_state_is_erased(queue->alert_state, key))
                 return;
         text_copy(n.alert, sizeof(n.alert), a->name);
-        text_copy(n.kind, sizeof(n.kind), kind);
-        text_copy(n.subject, sizeof(n.subject), subject);
-        text_copy(n.text, sizeof(n.text), text);
+        text_sanitize(n.summary);
         text_sanitize(n.text);
         text_copy(n.node, sizeof(n.node), queue->config->node[queue->self].name);
         if (alert_state_count(queue->alert_state, ALERT_RECORD_NOTIFICATION) >= ALERT_QUEUE_CAPACITY)
@@ -282,14 +285,24 @@ void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const ch
         if (error != 0)
                 log_error(
                         "alert %s: cannot queue an alert (%s), so it will not be delivered. The lost alert was \"%s %s: %s\"",
-                        a->name, strerror(-error), config_alert_event_name(on), subject, text);
+                        a->name, strerror(-error), config_alert_event_name(n.event), n.subject, n.text);
         queue->hooks.on_change(queue->hooks.user);
         alert_queue_deliver_due(queue);
 }
 
-/* Returns true if the alert's `for` setting selects `subject`. The name of a watch also selects the
- * subjects WATCH:SERVICE. */
-static bool alert_matches_subject(const struct config_alert *a, const char *subject)
+void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
+                     const char *text, const char *id)
+{
+        struct notification n = {.event = on};
+
+        text_copy(n.kind, sizeof(n.kind), kind);
+        text_copy(n.subject, sizeof(n.subject), subject);
+        text_copy(n.text, sizeof(n.text), text);
+        alert_queue_put(queue, alert, n, id);
+}
+
+/* The name of a watch also selects the subjects WATCH:SERVICE. */
+bool alert_matches_subject(const struct config_alert *a, const char *subject)
 {
         for (char **name = a->subjects; name != NULL && *name != NULL; name++) {
                 size_t n = strlen(*name);
@@ -299,40 +312,81 @@ static bool alert_matches_subject(const struct config_alert *a, const char *subj
         return a->subjects == NULL;
 }
 
-static void notify(struct alert_queue *queue, bool defaults, unsigned on, const char *kind,
-                   const char *subject, const char *text, const char *id)
+void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
+                                    const char *subject, const char *text, const char *id)
 {
         char own[160];
 
         for (int i = 0; i < (int)queue->config->alert_count; i++) {
                 const struct config_alert *a = &queue->config->alert[i];
 
-                /* Skip escalation alerts (setting `unacknowledged`), which fire only when nobody has
-                 * acknowledged a failure for some time. Events about nodes and groups are not ongoing
-                 * failures and cannot be acknowledged. */
-                if ((defaults ? a->on != ALERT_DEFAULT_EVENTS : (a->on & on) == 0) ||
-                    !alert_matches_subject(a, subject) || a->unacknowledged.us > 0)
-                        continue;
-                if (id != NULL)
-                        snprintf(own, sizeof(own), "%s %s", a->name, id);
-                else
-                        snprintf(own, sizeof(own), "%s %s %lld.%u", a->name,
-                                 queue->config->node[queue->self].name, (long long)instant_wall_clock_us(),
-                                 ++queue->counter);
-                alert_queue_add(queue, i, on, kind, subject, text, own);
+                text_format(own, sizeof(own), "%s %s", a->name, id ? id : "");
+                if (a->on & on && alert_matches_subject(a, subject) && a->unacknowledged.us == 0)
+                        alert_queue_add(queue, i, on, kind, subject, text, id ? own : NULL);
         }
 }
 
-void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
-                                    const char *subject, const char *text, const char *id)
+/* --- Which node delivers --- */
+
+/* A record of the turn has the node's ID (u32) and the time (u64), which makes a renewal a new version. Without
+ * a record, the turn is the leader's. */
+static void give_turn(struct alert_destination *dest, int node)
 {
-        notify(queue, false, on, kind, subject, text, id);
+        struct alert_queue *queue = dest->queue;
+        uint64_t key = alert_state_key(ALERT_RECORD_DELIVERY_TURN, dest->name);
+        uint8_t bytes[12];
+        struct writer out;
+
+        if (dest->recipient[0] || queue->role == ALERT_QUEUE_LEADERLESS)
+                return;
+        if (node == queue->leader) {
+                alert_state_erase(queue->alert_state, key, wall_clock_seconds());
+                return;
+        }
+        writer_init(&out, bytes, sizeof(bytes));
+        writer_put_u32(&out, queue->config->node[node].id);
+        writer_put_u64(&out, (uint64_t)instant_wall_clock_us());
+        alert_state_put(queue->alert_state, key, ALERT_RECORD_DELIVERY_TURN, bytes, sizeof(bytes),
+                        wall_clock_seconds());
 }
 
-void alert_queue_notify_defaults(struct alert_queue *queue, unsigned on, const char *kind,
-                                 const char *subject, const char *text)
+/* Gives the turn to the next online node after `from`, until it is back at the leader. */
+static void pass_turn(struct alert_destination *dest, int from)
 {
-        notify(queue, true, on, kind, subject, text, NULL);
+        const struct alert_queue *queue = dest->queue;
+        int count = (int)queue->config->node_count, node = (from + 1) % count;
+
+        while (node != from && node != queue->leader && !(queue->online_peers & 1U << node))
+                node = (node + 1) % count;
+        give_turn(dest, node == from ? queue->leader : node);
+}
+
+/* Returns whether this node may deliver now. The leader ends the turn of a node that is offline or does not
+ * answer, as nodes of older releases never do. */
+static bool has_turn(struct alert_destination *dest, const struct config_alert *a, instant now)
+{
+        const struct alert_queue *queue = dest->queue;
+        const struct alert_record *r =
+                alert_state_get(queue->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_TURN, dest->name));
+        struct reader in;
+        int node = 0;
+
+        if (!r || dest->recipient[0] || queue->role == ALERT_QUEUE_LEADERLESS)
+                return queue->role != ALERT_QUEUE_STANDBY;
+        reader_init(&in, r->bytes, r->size);
+        uint32_t id = reader_get_u32(&in);
+        while (node + 1 < (int)queue->config->node_count && queue->config->node[node].id != id)
+                node++;
+        if (queue->role == ALERT_QUEUE_STANDBY)
+                return queue->config->node[queue->self].id == id;
+        if (dest->turn_clock != r->clock)
+                dest->turn_ends = instant_add(now, span_add(span_add(a->timeout, a->gather), TURN_GRACE));
+        dest->turn_clock = r->clock;
+        if (node == queue->self)
+                give_turn(dest, queue->leader);
+        else if (!(queue->online_peers & 1U << node) || instant_reached(now, dest->turn_ends))
+                pass_turn(dest, node);
+        return false;
 }
 
 /* --- Delivery --- */
@@ -402,6 +456,7 @@ static void handle_temporary_failure(struct alert_destination *dest, const char 
                  * (see select_next_notification()). The notification itself stays queued. A larger batch is
                  * kept, so that its retry is the same mail with the same Message-ID. */
                 dest->count = 0;
+        pass_turn(dest, queue->self);
         schedule_delivery(queue, dest->retry_delay);
 }
 
@@ -498,6 +553,8 @@ static void on_delivery_done(void *user, enum delivery_result end, const char *w
         dest->retry_delay = SPAN_ZERO;
         dest->dropped = 0;
         record_delivery(dest);
+        if (queue->role == ALERT_QUEUE_STANDBY)
+                give_turn(dest, queue->self);
         queue->hooks.on_change(queue->hooks.user);
         alert_queue_deliver_due(queue);
 }
@@ -524,7 +581,7 @@ static void deliver_batch(struct alert_destination *dest, const struct config_al
 {
         struct alert_queue *queue = dest->queue;
         struct notification notice[DELIVERY_BATCH_MAX];
-        char id[24];
+        char id[24], impact[160] = "";
         struct delivery_setup setup = {.loop = queue->loop,
                                        .config = queue->config,
                                        .alert = a,
@@ -533,6 +590,9 @@ static void deliver_batch(struct alert_destination *dest, const struct config_al
                                        .count = read_batch_notifications(dest, notice),
                                        .id = id,
                                        .dropped = dest->dropped,
+                                       .impact = impact,
+                                       .impatient = queue->role == ALERT_QUEUE_LEADER &&
+                                                    queue->online_peers && dest->retry_delay.us == 0,
                                        .on_done = on_delivery_done,
                                        .user = dest};
 
@@ -542,6 +602,9 @@ static void deliver_batch(struct alert_destination *dest, const struct config_al
                 text_copy(
                         notice[0].text, sizeof(notice[0].text),
                         "details omitted, because the recipient rejected the text of this alert; see 'haven events'");
+        if (queue->hooks.describe_impact)
+                queue->hooks.describe_impact(queue->hooks.user, notification_find_lead(notice, setup.count),
+                                             impact, sizeof(impact));
         snprintf(id, sizeof(id), "%016llx", (unsigned long long)dest->batch[0]);
         int error = delivery_start(&setup, &dest->delivery);
         if (error != 0) {
@@ -575,6 +638,14 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
 
         if (dest->delivery != NULL)
                 return SPAN_ZERO;
+        if (!has_turn(dest, a, now))
+                return queue->role == ALERT_QUEUE_LEADER ? span_s(1) : SPAN_ZERO;
+        /* The leader's retry delay also paces the other nodes. It ends when one of them has delivered. */
+        if (queue->role == ALERT_QUEUE_STANDBY ||
+            !alert_state_get(queue->alert_state, dest->last_attempted.key)) {
+                dest->retry_delay = SPAN_ZERO;
+                due = INSTANT_LONG_AGO;
+        }
         if (dest->count > delivery_max_batch_size(a))
                 /* A reload has changed the alert to a type that allows fewer notifications per message.
                  * Discard the oversized batch and form a new one. */
@@ -586,11 +657,16 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
                                                                                     : capacity;
                 int64_t age =
                         waiting > 0 ? instant_wall_clock_us() - alert_pending_oldest_time(list, waiting) : 0;
+                span gather = queue->hold && a->on == ALERT_DEFAULT_EVENTS && a->gather.us > 0
+                                      ? span_max(a->gather, HOLD_MAX)
+                                      : a->gather;
 
+                if (waiting == 0 && queue->role == ALERT_QUEUE_STANDBY)
+                        give_turn(dest, queue->leader);
                 if (waiting == 0)
                         return SPAN_ZERO;
-                if (age >= 0 && age < a->gather.us && waiting < most)
-                        due = instant_max(due, instant_add(now, span_us(a->gather.us - age)));
+                if (age >= 0 && age < gather.us && waiting < most)
+                        due = instant_max(due, instant_add(now, span_us(gather.us - age)));
                 due = instant_max(
                         due, instant_add(now, alert_queue_rate_limit_delay(queue, a, list[0].informational)));
                 if (!instant_reached(now, due))
@@ -632,8 +708,6 @@ void alert_queue_deliver_due(struct alert_queue *queue)
 {
         span soonest = SPAN_ZERO;
 
-        if (queue->role == ALERT_QUEUE_STANDBY)
-                return;
         update_destinations(queue);
         for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
                 const struct config_alert *a = alert_queue_find_alert(queue, dest->name);
@@ -662,11 +736,25 @@ static void schedule_delivery(struct alert_queue *queue, span after)
         uv_timer_start(&queue->timer, on_timer, ms, 0);
 }
 
+void alert_queue_set_peers(struct alert_queue *queue, uint32_t online, int leader)
+{
+        queue->online_peers = online;
+        queue->leader = leader;
+}
+
+void alert_queue_hold(struct alert_queue *queue, bool hold)
+{
+        if (queue->hold && !hold)
+                schedule_delivery(queue, span_ms(1));
+        queue->hold = hold;
+}
+
 void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role)
 {
         if (queue->role == role)
                 return;
         queue->role = role;
+        queue->role_sequence = alert_state_sequence(queue->alert_state);
         /* Discard the batches and retry delays, because this node's role (leader, standby or leaderless) has
          * changed. It is now responsible for different notifications, and a delivery that failed before may
          * succeed. */
@@ -693,6 +781,7 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
         queue->loop = loop;
         queue->alert_state = alerts;
         queue->hooks = *hooks;
+        queue->leader = self;
         queue->first_retry_delay = span_s(1);
         alert_queue_reload(queue, config, self);
         uv_timer_init(loop, &queue->timer);

@@ -2,8 +2,8 @@
  * haven-core.
  *
  * Notifications are stored as records in the replicated alert state (monitor/watch/alert_state.h). Every node
- * therefore has the same queue, and the queue survives restarts and failovers. Normally only the cluster
- * leader delivers. A node that has seen no leader for a while delivers the notifications that no other node
+ * therefore has the same queue, and the queue survives restarts and failovers. The cluster leader
+ * delivers. If it fails, the other online nodes try in turn, one at a time. A node that has seen no leader for a while delivers the notifications that no other node
  * has received.
  *
  * A delivered notification is erased from the alert state. A failed delivery is retried after a delay that
@@ -25,8 +25,8 @@
 enum alert_queue_role {
         ALERT_QUEUE_STANDBY, /* Another node delivers the notifications. */
         ALERT_QUEUE_LEADER,
-        /* No leader is known. This node delivers only the notifications that it created itself and that no
-         * other node has received. */
+        /* No leader is known. This node delivers only the notifications that it created itself,
+         * unless an earlier leader may have received them. */
         ALERT_QUEUE_LEADERLESS,
 };
 
@@ -37,6 +37,8 @@ struct alert_queue_hooks {
         void (*on_delivery_event)(void *user, const char *alert, const char *text);
         /* Called after the alert queue has changed the replicated alert state. */
         void (*on_change)(void *user);
+        /* Writes whether clients are served, for the subject line of a message about `lead`. May be NULL. */
+        void (*describe_impact)(void *user, const struct notification *lead, char *text, size_t size);
         void *user;
 };
 
@@ -55,16 +57,21 @@ void alert_queue_free(struct alert_queue *queue);
 void alert_queue_reload(struct alert_queue *queue, const struct config *config, int self);
 
 /* Queues a notification for the alert with index `alert`. Every node must derive the same `id` for the same
- * event, because a notification whose `id` is already queued or delivered is ignored. */
+ * event, because a notification whose `id` is already queued or delivered is ignored. If `id`
+ * is NULL, a unique one is generated. */
 void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
                      const char *text, const char *id);
-/* Queues a notification about a node or a group for every alert that subscribes to it. If `id` is NULL, a
- * unique ID is generated, so the notification is never treated as a duplicate. */
+/* Like alert_queue_add(), but takes a prepared notification. Sets its alert, node and time. */
+void alert_queue_put(struct alert_queue *queue, int alert, struct notification n, const char *id);
+/* Returns true if the alert's `for` setting selects `subject`. */
+bool alert_matches_subject(const struct config_alert *a, const char *subject);
+/* Queues a notification about a node or a group for every alert that subscribes to it. */
 void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
                                     const char *subject, const char *text, const char *id);
-/* Queues a notification for every alert that has the default events, although `on` is not among them. */
-void alert_queue_notify_defaults(struct alert_queue *queue, unsigned on, const char *kind,
-                                 const char *subject, const char *text);
+/* Tells the queue which other nodes are online (a bit for each), and which node is the leader. */
+void alert_queue_set_peers(struct alert_queue *queue, uint32_t online, int leader);
+/* While `hold` is set, alerts with the default events keep gathering, because an incident is developing. */
+void alert_queue_hold(struct alert_queue *queue, bool hold);
 /* Tells the alert queue whether this node is the leader, a standby, or without a leader. The role determines
  * which notifications this node delivers. */
 void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role);

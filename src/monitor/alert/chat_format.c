@@ -100,10 +100,10 @@ static json_t *build_teams_card(const char *subject, char *body)
         return message;
 }
 
-json_t *chat_build_payload(enum webhook_style style, const char *cluster, const struct notification *n,
+json_t *chat_build_payload(enum webhook_style style, const char *subject, const struct notification *n,
                            size_t count)
 {
-        char *subject = notification_format_subject(cluster, n, count), *head = NULL, *body = NULL;
+        char *head = NULL, *body = NULL;
         size_t size;
         FILE *to = memory_stream_open(&head, &size);
 
@@ -116,7 +116,6 @@ json_t *chat_build_payload(enum webhook_style style, const char *cluster, const 
         fclose(to);
         json_t *message = style == WEBHOOK_TEAMS ? build_teams_card(subject, body)
                                                  : build_markdown_message(style, head, body);
-        free(subject);
         free(head);
         free(body);
         return message;

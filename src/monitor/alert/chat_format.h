@@ -10,7 +10,7 @@
 /* Returns the number of notifications that always fit into one chat message. `style` must be a chat service,
  * not haven's own JSON format (WEBHOOK_HAVEN). */
 size_t chat_max_batch_size(enum webhook_style style);
-/* Returns the request body for `count` notifications (at least one). The caller owns the returned
+/* Returns the request body for `count` notifications (at least one) and their subject line. The caller owns the returned
  * reference. */
-json_t *chat_build_payload(enum webhook_style style, const char *cluster, const struct notification *n,
+json_t *chat_build_payload(enum webhook_style style, const char *subject, const struct notification *n,
                            size_t count);

@@ -241,6 +241,7 @@ static json_t *build_settings_json(const struct delivery_setup *s, const char *o
         alert_json_set(message, "secret_file", a->secret_file);
         alert_json_set(message, "ca", a->ca);
         json_object_set_new(message, "timeout_ms", json_integer(span_to_ms(delivery_timeout(s))));
+        json_object_set_new(message, "impatient", json_boolean(s->impatient));
         alert_json_set(message, "proxy", a->proxy);
         return message;
 }
@@ -258,7 +259,8 @@ static json_t *build_message_json(const struct delivery_setup *s)
 {
         const struct config_alert *a = s->alert;
         json_t *message = build_settings_json(s, s->notifications->recipient);
-        auto_free char *subject = notification_format_subject(s->config->cluster, s->notifications, s->count);
+        auto_free char *subject =
+                notification_format_subject(s->config->cluster, s->notifications, s->count, s->impact);
         auto_free char *body = notification_format_body(s->config->cluster, s->notifications, s->count);
 
         alert_json_set(message, "cluster", s->config->cluster);
@@ -268,7 +270,7 @@ static json_t *build_message_json(const struct delivery_setup *s)
         json_object_set_new(
                 message, "message",
                 a->type == ALERT_WEBHOOK && a->style != WEBHOOK_HAVEN
-                        ? chat_build_payload(a->style, s->config->cluster, s->notifications, s->count)
+                        ? chat_build_payload(a->style, subject, s->notifications, s->count)
                         : notification_batch_to_json(s->config->cluster, s->id, s->notifications, s->count));
         return message;
 }

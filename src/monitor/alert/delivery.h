@@ -38,6 +38,8 @@ struct delivery_setup {
         const char *id; /* Message ID, which stays the same across retries. */
         /* Number of earlier notifications for this alert that were dropped instead of delivered. */
         unsigned dropped;
+        const char *impact; /* For the subject line: whether clients are served. May be NULL. */
+        bool impatient;     /* Give up soon without a connection, because another node can try. */
         delivery_done_fn *on_done;
         void *user;
 };

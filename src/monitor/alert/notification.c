@@ -14,7 +14,8 @@
 #include <time.h>
 
 /* Record format: version u8, event u16, wall_us u64, then the strings alert, kind, subject, text and node.
- * The string `recipient` follows if it is not empty. */
+ * Older releases may end the record there or after the string `recipient`. Then follow summary string, severity
+ * u8, incident u64 and since_us u64. */
 #define RECORD_VERSION 1
 
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX])
@@ -30,8 +31,11 @@ size_t notification_encode(const struct notification *n, uint8_t bytes[static NO
         writer_put_text(&w, n->subject);
         writer_put_text(&w, n->text);
         writer_put_text(&w, n->node);
-        if (n->recipient[0] != '\0')
-                writer_put_text(&w, n->recipient);
+        writer_put_text(&w, n->recipient);
+        writer_put_text(&w, n->summary);
+        writer_put_u8(&w, (uint8_t)n->severity);
+        writer_put_u64(&w, n->incident);
+        writer_put_u64(&w, (uint64_t)n->since_us);
         assert(!w.failed); /* NOTIFICATION_RECORD_MAX is large enough for all fields. */
         return (size_t)(w.at - bytes);
 }
@@ -52,8 +56,14 @@ int notification_decode(const uint8_t *bytes, size_t size, struct notification *
         reader_get_text(&r, n.node, sizeof(n.node));
         if (reader_remaining(&r) > 0)
                 reader_get_text(&r, n.recipient, sizeof(n.recipient));
-        if (r.failed || version != RECORD_VERSION || n.event == 0 || (n.event & (n.event - 1)) != 0 ||
-            n.event >= 1U << ALERT_EVENT_COUNT)
+        if (reader_remaining(&r) > 0) {
+                reader_get_text(&r, n.summary, sizeof(n.summary));
+                n.severity = (enum problem_severity)reader_get_u8(&r);
+                n.incident = reader_get_u64(&r);
+                n.since_us = (int64_t)(reader_get_u64(&r) & INT64_MAX);
+        }
+        if (r.failed || n.severity > SEVERITY_SERVICE_DOWN || version != RECORD_VERSION || n.event == 0 ||
+            (n.event & (n.event - 1)) != 0 || n.event >= 1U << ALERT_EVENT_COUNT)
                 return -EBADMSG;
         *ret_notice = n;
         return 0;
@@ -80,20 +90,66 @@ void notification_split_subject(const struct notification *n, struct notificatio
         text_copy(ret_parts->host, sizeof(ret_parts->host), at + 1);
 }
 
-char *notification_format_subject(const char *cluster, const struct notification *n, size_t count)
+bool notification_is_informational(const struct notification *n)
 {
-        char *text = NULL;
-        size_t size;
-        FILE *to = memory_stream_open(&text, &size);
+        return n->event & (ALERT_UP | ALERT_MOVED | ALERT_ACKNOWLEDGED | ALERT_RESOLVED);
+}
 
-        fprintf(to, "[%s] ", cluster);
-        if (count == 1) {
-                fprintf(to, "%s: %s", config_alert_event_name(n->event),
-                        n->subject[0] ? n->subject : n->kind);
-                fclose(to);
-                return text;
+enum { RANK_DETAIL, RANK_ENDED_FAILURE, RANK_RECOVERY, RANK_FAILURE };
+
+/* A failure whose recovery is in the same message describes both. */
+static int rank_in_message(const struct notification *one, const struct notification *n, size_t count)
+{
+        const unsigned recoveries = ALERT_UP | ALERT_RESOLVED;
+        bool informational = notification_is_informational(one);
+
+        for (const struct notification *other = n; one->incident && other < n + count; other++) {
+                if (other->incident != one->incident)
+                        continue;
+                if (!informational && other->event & recoveries && other->wall_us > one->wall_us)
+                        return RANK_ENDED_FAILURE;
+                if (informational && other->event == ALERT_DOWN &&
+                    other->since_us >= one->since_us - 60000000)
+                        return RANK_DETAIL;
         }
+        if (informational)
+                return one->event == ALERT_MOVED ? RANK_DETAIL : RANK_RECOVERY;
+        return RANK_FAILURE + 2 * (int)one->severity + (one->event == ALERT_FLAPPING);
+}
+
+const struct notification *notification_find_lead(const struct notification *n, size_t count)
+{
+        const struct notification *lead = n;
+
+        for (size_t i = 1; i < count; i++)
+                if (rank_in_message(&n[i], n, count) > rank_in_message(lead, n, count))
+                        lead = &n[i];
+        return lead;
+}
+
+static void write_summary(FILE *to, const struct notification *n, size_t count, const char *impact)
+{
+        const struct notification *lead = notification_find_lead(n, count);
+        size_t more = 0;
+
+        if (lead->event & (ALERT_FAILING | ALERT_FLAPPING | ALERT_ACKNOWLEDGED | ALERT_RESOLVED))
+                fprintf(to, "%s: ", config_alert_event_name(lead->event));
+        else if (rank_in_message(lead, n, count) == RANK_ENDED_FAILURE)
+                fputs("recovered: ", to);
+        fputs(lead->summary, to);
+        for (size_t i = 0; i < count; i++)
+                more += n[i].incident != lead->incident && n[i].event & (ALERT_DOWN | ALERT_PROBLEM) &&
+                        rank_in_message(&n[i], n, count) >= RANK_FAILURE;
+        if (more > 0)
+                fprintf(to, " (and %zu more)", more);
+        if (impact && impact[0])
+                fprintf(to, "; %s", impact);
+}
+
+static void write_counts(FILE *to, const struct notification *n, size_t count)
+{
         bool first = true;
+
         for (int i = 0; i < ALERT_EVENT_COUNT; i++) {
                 size_t of_this = 0;
 
@@ -104,6 +160,23 @@ char *notification_format_subject(const char *cluster, const struct notification
                 first = first && of_this == 0;
         }
         fprintf(to, ": %s...", n->subject[0] ? n->subject : n->kind);
+}
+
+char *notification_format_subject(const char *cluster, const struct notification *n, size_t count,
+                                  const char *impact)
+{
+        char *text = NULL;
+        size_t size;
+        FILE *to = memory_stream_open(&text, &size);
+
+        fprintf(to, "[%s] ", cluster);
+        if (notification_find_lead(n, count)->summary[0])
+                write_summary(to, n, count, impact);
+        else if (count == 1)
+                fprintf(to, "%s: %s", config_alert_event_name(n->event),
+                        n->subject[0] ? n->subject : n->kind);
+        else
+                write_counts(to, n, count);
         fclose(to);
         return text;
 }

@@ -23,9 +23,21 @@ struct notification {
         int64_t wall_us;      /* Time of the event, in microseconds since 1970. */
         /* The single mail recipient to retry, or empty for all recipients. */
         char recipient[NOTIFICATION_RECIPIENT_SIZE];
+        /* The following members are zero for a watched service, and in the records of older releases. */
+        char summary[INCIDENT_SUMMARY_SIZE]; /* What has happened, for the subject line. */
+        enum problem_severity severity;
+        uint64_t incident; /* The same for all notifications about one object. */
+        int64_t since_us;  /* When the failure or the recovery began. */
 };
 
-#define NOTIFICATION_RECORD_MAX 780
+/* Returns true if the notification needs no action: something has recovered, moved, or been acknowledged or
+ * resolved. */
+bool notification_is_informational(const struct notification *n);
+/* Returns the notification that the subject line of a message describes: the most severe failure that has not
+ * ended, or else a recovery. */
+const struct notification *notification_find_lead(const struct notification *n, size_t count);
+
+#define NOTIFICATION_RECORD_MAX 920
 /* Encodes the notification as a record for the replicated alert state, and returns the record's length. */
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX]);
 /* Decodes the output of notification_encode(). Returns 0, or -EBADMSG if the record is invalid. */
@@ -37,8 +49,9 @@ const char *notification_format_time(int64_t wall_us, char text[static NOTIFICAT
 
 /* notification_format_subject() returns the subject line of a mail about `count` notifications, and
  * notification_format_body() returns its body, with one paragraph per notification. The caller frees each
- * result. */
-char *notification_format_subject(const char *cluster, const struct notification *n, size_t count);
+ * result. `impact` says whether clients are served, or is NULL. */
+char *notification_format_subject(const char *cluster, const struct notification *n, size_t count,
+                                  const char *impact);
 char *notification_format_body(const char *cluster, const struct notification *n, size_t count);
 /* Sets a string member of a JSON object. `text` need not be valid UTF-8. */
 void alert_json_set(json_t *object, const char *key, const char *text);

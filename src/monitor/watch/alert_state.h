@@ -40,9 +40,12 @@ enum alert_record_type {
         ALERT_RECORD_MAINTENANCE_REASON, /* The reason for maintenance mode. */
         ALERT_RECORD_FAILOVER_TEST,      /* The last failover test of a group. */
         ALERT_RECORD_AGENT_SHARED_DATA,  /* Data that the instances of a promotable agent share. */
-        ALERT_RECORD_PROBLEM,      /* A problem that has been reported to the operators and still exists. */
-        ALERT_RECORD_CHECK_RESULT, /* The result of a health check of a node or a group. */
-        ALERT_RECORD_DRAIN,        /* The last `haven drain` or `haven undrain` for a real server. */
+        ALERT_RECORD_PROBLEM,       /* A problem that has been reported to the operators and still exists. */
+        ALERT_RECORD_CHECK_RESULT,  /* The result of a health check of a node or a group. */
+        ALERT_RECORD_DRAIN,         /* The last `haven drain` or `haven undrain` for a real server. */
+        ALERT_RECORD_INCIDENT,      /* An incident of the cluster (incident.h). */
+        ALERT_RECORD_ANNOUNCER,     /* The last cluster leader that has announced incidents. */
+        ALERT_RECORD_DELIVERY_TURN, /* The node that tries to deliver an alert instead of the leader. */
 };
 
 struct alert_record {

@@ -120,7 +120,7 @@ static void inherit_target_state(const struct watches *w, struct watch_target *t
         fresh.host = t->host;
         memset(fresh.check, 0, sizeof(fresh.check));
         memset(fresh.streak, 0, sizeof(fresh.streak));
-        memset(fresh.notify_state, 0, sizeof(fresh.notify_state));
+        memset(fresh.incident.notify_state, 0, sizeof(fresh.incident.notify_state));
         for (size_t i = 0; i < before->check_count; i++) {
                 int k = find_check(now, before->check[i].name);
 
@@ -133,7 +133,7 @@ static void inherit_target_state(const struct watches *w, struct watch_target *t
                 int k = find_alert(w->config, from->config->alert[i].name);
 
                 if (k >= 0)
-                        fresh.notify_state[k] = old->notify_state[i];
+                        fresh.incident.notify_state[k] = old->incident.notify_state[i];
         }
         *t = fresh;
 }
@@ -170,14 +170,9 @@ static void set_state(struct watch_target *t, enum watch_target_state state, con
         t->state = state;
         t->since = time->now;
         t->since_wall_us = time->wall_us;
-        t->changed = true;
-        if (!flip)
-                return;
-        memmove(&t->transition_at[1], &t->transition_at[0],
-                sizeof(t->transition_at[0]) * (WATCH_TRANSITIONS_MAX - 1));
-        t->transition_at[0] = time->now;
-        if (t->transition_count < WATCH_TRANSITIONS_MAX)
-                t->transition_count++;
+        t->incident.changed = true;
+        if (flip)
+                incident_record_transition(&t->incident, time->now);
 }
 
 /* --- Consecutive failures --- */
@@ -276,7 +271,7 @@ void watches_set_run_locally(struct watches *w, int watch, bool here, const stru
 
                 memset(t->check, 0, sizeof(t->check)); /* This node has no results of its own yet. */
                 watch_inherit_failure_streak(t, watch_target_failure_streak(t));
-                t->changed |= here;
+                t->incident.changed |= here;
                 t->inherited_failure = t->state == WATCH_TARGET_DOWN;
                 t->checked_since = time->now;
                 if (here && t->state == WATCH_TARGET_UP)
@@ -352,7 +347,7 @@ void watches_record_result(struct watches *w, size_t i, int check, enum watch_ta
             before < watches_max_failures_before_alert(w, i))
                 /* Replicate the failure count, so that a node that takes over the monitoring can continue
                  * counting. */
-                t->changed = true;
+                t->incident.changed = true;
 }
 
 /* --- Marks --- */
@@ -449,13 +444,13 @@ bool watches_suppression_covers_failure(const struct watches *w, const struct wa
 
 bool watches_test_and_clear_changed(struct watches *w, size_t i)
 {
-        bool changed = w->targets[i].changed;
+        bool changed = w->targets[i].incident.changed;
 
-        w->targets[i].changed = false;
+        w->targets[i].incident.changed = false;
         return changed;
 }
 
 void watches_mark_changed(struct watches *w, size_t i)
 {
-        w->targets[i].changed = true;
+        w->targets[i].incident.changed = true;
 }

@@ -18,6 +18,7 @@
 
 #include "base/instant.h"
 #include "config/config.h"
+#include "monitor/watch/incident.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,7 +26,6 @@
 
 #define WATCH_TARGET_NAME_SIZE   160 /* Buffer size for "WATCH:SERVICE@HOST". */
 #define WATCH_TARGET_TEXT_SIZE   200
-#define WATCH_TRANSITIONS_MAX    16
 #define WATCH_FAILURE_STREAK_MAX 1000000 /* The count of consecutive failures stops here. */
 
 enum watch_target_state {
@@ -42,17 +42,6 @@ struct watch_time {
         int64_t wall_us; /* Microseconds since 1970, the only clock that nodes share. */
         int weekday;     /* Local day of the week, as in tm_wday. */
         int minute;      /* Local minute of the day. */
-};
-
-/* The notifications that one configured alert (`alert` section) has received about the current failure of a
- * service. */
-struct watch_notify_state {
-        bool notified;
-        /* The alert reported that the service cannot be checked ("unknown"), rather than that it is down. */
-        bool uncheckable;
-        bool ack_notified;
-        uint32_t reminder_count; /* The number of reminders sent because the failure continues. */
-        instant notified_at;     /* Time of the last notification. */
 };
 
 /* The consecutive failures of a check. */
@@ -82,13 +71,7 @@ struct watch_target {
         /* A service on which this one depends is failing, so failures of this one are not notified. */
         bool dependency_failing;
         instant dependencies_recovered_at; /* When this node last saw the dependencies recover. */
-        bool flapping;
-        int transition_count;
-        /* The number of entries in `transition_at`, which holds the times of the latest changes between up
-         * and down, newest first. */
-        instant transition_at[WATCH_TRANSITIONS_MAX];
-        struct watch_notify_state notify_state[ALERTS_MAX];
-        bool changed; /* The service's record in the replicated alert state must be rewritten. */
+        struct incident incident;
 };
 
 enum watch_suppression_type { SUPPRESSION_ACKNOWLEDGED, SUPPRESSION_SILENCED, SUPPRESSION_DISABLED };
@@ -133,9 +116,6 @@ const char *watch_target_name(const struct watches *w, const struct watch_target
                               char text[static WATCH_TARGET_NAME_SIZE]);
 
 const char *watches_get_check_name(const struct watches *w, const struct watch_target *t, int check);
-
-/* Converts a wall-clock time to this node's monotonic clock. The result is never in the future. */
-instant watch_wall_to_instant(int64_t wall_us, const struct watch_time *time);
 
 /* Sets whether this node runs the checks of the watch. */
 void watches_set_run_locally(struct watches *w, int watch, bool here, const struct watch_time *time);

@@ -157,7 +157,7 @@ bool watch_alert_applies_to(const struct watches *w, const struct config_alert *
 }
 
 static void send_notification(const struct notify_context *ctx, struct watch_target *t, int alert,
-                              enum alert_event on, int64_t about_us)
+                              unsigned on, int64_t about_us)
 {
         const struct config_alert *a = &ctx->w->config->alert[alert];
         struct watch_notification notice = {.alert = alert, .event = on, .target = t};
@@ -167,7 +167,7 @@ static void send_notification(const struct notify_context *ctx, struct watch_tar
                 return;
         snprintf(notice.id, sizeof(notice.id), "%s %s %s %lld.%u", a->name, config_alert_event_name(on),
                  watch_target_name(ctx->w, t, name), (long long)about_us,
-                 t->notify_state[alert].reminder_count);
+                 t->incident.notify_state[alert].reminder_count);
         ctx->on_notification(ctx->user, &notice);
 }
 
@@ -177,68 +177,30 @@ static bool is_alert_due(const struct config_alert *a, const struct watch_target
         if (a->after_window.us && t->state != WATCH_TARGET_UNCHECKABLE &&
             !watch_target_failed_within(t, a->after_count, a->after_window))
                 return false;
-        return instant_reached(now, instant_add(t->since, span_max(a->after, a->unacknowledged))) &&
+        return instant_reached(now, instant_add(t->since, a->after)) &&
                (t->state == WATCH_TARGET_UNCHECKABLE || a->after_window.us ||
                 watch_target_failure_streak(t) >= a->after_count);
-}
-
-static void notify_failure(const struct notify_context *ctx, struct watch_target *t, int alert,
-                           bool acknowledged)
-{
-        const struct config_alert *a = &ctx->w->config->alert[alert];
-        struct watch_notify_state *notified = &t->notify_state[alert];
-        bool uncheckable = t->state == WATCH_TARGET_UNCHECKABLE;
-        instant now = ctx->time->now;
-
-        if (uncheckable && (a->on & ALERT_UNKNOWN) == 0)
-                return;
-        /* Notify the alert if it has not been told of this failure yet. Also notify it again if it was told
-         * "unknown" and the service is now known to be down. */
-        bool changed = !notified->notified || (notified->uncheckable && !uncheckable);
-        if (acknowledged) {
-                if (notified->notified && !notified->ack_notified) {
-                        send_notification(ctx, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
-                        notified->ack_notified = t->changed = true;
-                }
-                return;
-        }
-        if (!period_list_contains(a->period, a->period_count, ctx->time->weekday, ctx->time->minute))
-                return;
-        if (changed && is_alert_due(a, t, now)) {
-                send_notification(ctx, t, alert, uncheckable ? ALERT_UNKNOWN : ALERT_DOWN, t->since_wall_us);
-                *notified = (struct watch_notify_state){
-                        .notified = true, .uncheckable = uncheckable, .notified_at = now};
-                t->changed = true;
-        } else if (!changed && a->every.us > 0 &&
-                   instant_reached(now, instant_add(notified->notified_at, a->every))) {
-                notified->reminder_count++;
-                send_notification(ctx, t, alert, ALERT_FAILING, t->since_wall_us);
-                notified->notified_at = now;
-                t->changed = true;
-        }
-}
-
-static void notify_recovery(const struct notify_context *ctx, struct watch_target *t, int alert)
-{
-        struct watch_notify_state *notified = &t->notify_state[alert];
-
-        if (!notified->notified)
-                return;
-        send_notification(ctx, t, alert, ALERT_UP, t->since_wall_us);
-        *notified = (struct watch_notify_state){0};
-        t->changed = true;
 }
 
 static void notify_matching_alerts(const struct notify_context *ctx, struct watch_target *t,
                                    bool acknowledged)
 {
-        for (int i = 0; i < (int)ctx->w->config->alert_count; i++) {
-                if (!watch_alert_applies_to(ctx->w, &ctx->w->config->alert[i], t))
+        struct incident_status s = {.now = ctx->time->now, .since = t->since, .acknowledged = acknowledged};
+
+        if (watch_target_is_failing(t))
+                s.failure = t->state == WATCH_TARGET_DOWN ? ALERT_DOWN : ALERT_UNKNOWN;
+        for (int i = 0; i < (int)ctx->w->config->alert_count && t->state != WATCH_TARGET_UNKNOWN; i++) {
+                const struct config_alert *a = &ctx->w->config->alert[i];
+
+                if (!watch_alert_applies_to(ctx->w, a, t) ||
+                    (s.failure == ALERT_UNKNOWN && !(a->on & ALERT_UNKNOWN)))
                         continue;
-                if (watch_target_is_failing(t))
-                        notify_failure(ctx, t, i, acknowledged);
-                else if (t->state == WATCH_TARGET_UP)
-                        notify_recovery(ctx, t, i);
+                if (s.failure && !acknowledged &&
+                    !period_list_contains(a->period, a->period_count, ctx->time->weekday, ctx->time->minute))
+                        continue;
+                s.premature = !is_alert_due(a, t, s.now);
+                send_notification(ctx, t, i, incident_next_notification(&t->incident, ctx->w->config, i, &s),
+                                  t->since_wall_us);
         }
 }
 
@@ -246,30 +208,23 @@ static void notify_matching_alerts(const struct notify_context *ctx, struct watc
 static void detect_flapping(const struct notify_context *ctx, struct watch_target *t, bool quiet)
 {
         const struct config_service *c = &ctx->w->config->watch[t->watch].service[t->service];
-        int flips = 0, before = t->transition_count;
+        int flips = incident_count_transitions(&t->incident, ctx->time->now, c->flap_window);
 
-        while (flips < t->transition_count &&
-               instant_before(ctx->time->now, instant_add(t->transition_at[flips], c->flap_window)))
-                flips++;
-        t->transition_count = flips;
-        /* The last recent state change has just left the flapping window. Rewrite the service's replicated
-         * record, so that the other nodes drop the old changes too. */
-        t->changed |= flips == 0 && before > 0;
-        if (!t->flapping && flips >= c->flap_max) {
-                t->flapping = t->changed = true;
+        if (!t->incident.flapping && flips >= c->flap_max) {
+                t->incident.flapping = t->incident.changed = true;
                 for (int i = 0; i < (int)ctx->w->config->alert_count && !quiet; i++)
                         if (watch_alert_applies_to(ctx->w, &ctx->w->config->alert[i], t))
                                 send_notification(ctx, t, i, ALERT_FLAPPING, ctx->time->wall_us);
-        } else if (t->flapping && flips == 0) {
-                t->flapping = false;
-                t->changed = true;
+        } else if (t->incident.flapping && flips == 0) {
+                t->incident.flapping = false;
+                t->incident.changed = true;
         }
 }
 
 static bool was_any_alert_notified(const struct watch_target *t)
 {
         for (int i = 0; i < ALERTS_MAX; i++)
-                if (t->notify_state[i].notified)
+                if (t->incident.notify_state[i].notified)
                         return true;
         return false;
 }
@@ -282,13 +237,13 @@ static bool send_due_target_notifications(const struct notify_context *ctx, stru
         const struct config_service *c = &w->config->watch[t->watch].service[t->service];
         instant now = ctx->time->now;
 
-        if (!watch_target_is_failing(t) && !t->flapping && t->transition_count == 0 &&
+        if (!watch_target_is_failing(t) && !t->incident.flapping && t->incident.transition_count == 0 &&
             !was_any_alert_notified(t))
                 return false;
         bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != NULL ||
                      watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != NULL;
         detect_flapping(ctx, t, quiet || t->dependency_failing);
-        if (t->flapping)
+        if (t->incident.flapping)
                 return true;
         if (watch_target_is_failing(t) &&
             (quiet || t->dependency_failing || !instant_reached(now, earliest_notification_time(w, t)) ||

@@ -13,56 +13,12 @@
 #include <string.h>
 
 /* Record format of a service: version u8, name string, state u8, flags u8 (FLAG_FLAPPING, FLAG_UNCHECKABLE),
- * since u64, message string. One entry follows for each alert that was notified: text_hash() of its name u32,
- * flags u8 (FLAG_ACK_NOTIFIED), times u32, when u64.
- *
- * Later additions to the format are entries of the same form, with names that no alert can have. An older
- * release skips them like the entries of an unknown alert. */
+ * since u64, message string, and the entries of incident_encode(). */
 #define RECORD_VERSION 1
-/* The name of the entry in a service's record whose `times` field holds the number of consecutive
- * failures. */
-#define ENTRY_FAILURES "(failures)"
-/* The name of an entry in a service's record whose `when` field holds the time of a change between up and
- * down. The newest such entry comes first. */
-#define ENTRY_TRANSITION "(flip)"
-/* In a service's record, this prefix is added to an alert's name if the alert reported that the service is
- * "unknown" rather than down. */
-#define ENTRY_UNCHECKABLE "(blind)"
 
 /* WATCH_TARGET_UNCHECKABLE is stored as WATCH_TARGET_UNKNOWN with FLAG_UNCHECKABLE. An older release takes
  * that for a service without a result. */
-enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2, FLAG_ACK_NOTIFIED = 1 };
-
-/* Returns the hash that identifies this alert's entry in a service's record. `uncheckable` means that the
- * alert reported that the service cannot be checked. */
-static uint32_t alert_entry_id(const struct config_alert *a, bool uncheckable)
-{
-        char name[sizeof(ENTRY_UNCHECKABLE) + NAME_SIZE];
-
-        snprintf(name, sizeof(name), "%s%s", uncheckable ? ENTRY_UNCHECKABLE : "", a->name);
-        return text_hash(name);
-}
-
-static int64_t instant_to_wall_us(instant at, const struct watch_target *t)
-{
-        return t->since_wall_us + span_between(t->since, at).us;
-}
-
-instant watch_wall_to_instant(int64_t wall_us, const struct watch_time *time)
-{
-        int64_t ago = time->wall_us - wall_us;
-
-        return (instant){ago < 0 ? time->now.us : ago >= time->now.us ? 1 : time->now.us - ago};
-}
-
-static void encode_entry(struct writer *out, const struct watch_target *t, uint32_t name, unsigned flags,
-                         uint32_t times, instant at)
-{
-        writer_put_u32(out, name);
-        writer_put_u8(out, (uint8_t)flags);
-        writer_put_u32(out, times);
-        writer_put_u64(out, (uint64_t)instant_to_wall_us(at, t));
-}
+enum { FLAG_FLAPPING = 1, FLAG_UNCHECKABLE = 2 };
 
 size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[static WATCH_RECORD_MAX])
 {
@@ -72,61 +28,24 @@ size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[stat
         bool notified = false;
 
         for (int a = 0; a < ALERTS_MAX; a++)
-                notified |= t->notify_state[a].notified;
-        if (!watch_target_is_failing(t) && !t->flapping && !notified && t->transition_count == 0)
+                notified |= t->incident.notify_state[a].notified;
+        if (!watch_target_is_failing(t) && !t->incident.flapping && !notified &&
+            t->incident.transition_count == 0)
                 return 0;
         writer_init(&out, bytes, WATCH_RECORD_MAX);
         writer_put_u8(&out, RECORD_VERSION);
         writer_put_text(&out, watch_target_name(w, t, name));
         writer_put_u8(&out,
                       (uint8_t)(t->state == WATCH_TARGET_UNCHECKABLE ? WATCH_TARGET_UNKNOWN : t->state));
-        writer_put_u8(&out, (uint8_t)((t->flapping ? FLAG_FLAPPING : 0) |
+        writer_put_u8(&out, (uint8_t)((t->incident.flapping ? FLAG_FLAPPING : 0) |
                                       (t->state == WATCH_TARGET_UNCHECKABLE ? FLAG_UNCHECKABLE : 0)));
         writer_put_u64(&out, (uint64_t)t->since_wall_us);
         writer_put_text(&out, t->text);
-        for (size_t a = 0; a < w->config->alert_count; a++)
-                if (t->notify_state[a].notified)
-                        encode_entry(&out, t,
-                                     alert_entry_id(&w->config->alert[a], t->notify_state[a].uncheckable),
-                                     t->notify_state[a].ack_notified ? FLAG_ACK_NOTIFIED : 0,
-                                     t->notify_state[a].reminder_count, t->notify_state[a].notified_at);
-        if (watches_max_failures_before_alert(w, i) > 0 && watch_target_failure_streak(t) > 0)
-                encode_entry(&out, t, text_hash(ENTRY_FAILURES), 0, (uint32_t)watch_target_failure_streak(t),
-                             t->since);
-        for (int k = 0; k < t->transition_count; k++)
-                encode_entry(&out, t, text_hash(ENTRY_TRANSITION), 0, 0, t->transition_at[k]);
+        incident_encode(&t->incident, w->config, t->since_wall_us - t->since.us,
+                        watches_max_failures_before_alert(w, i) > 0 ? (uint32_t)watch_target_failure_streak(t)
+                                                                    : 0,
+                        &out);
         return out.failed ? 0 : (size_t)(out.at - bytes);
-}
-
-static void decode_entries(const struct watches *w, struct watch_target *t, struct reader *r,
-                           const struct watch_time *time)
-{
-        memset(t->notify_state, 0, sizeof(t->notify_state));
-        watch_inherit_failure_streak(t, 0);
-        t->transition_count = 0;
-        while (!r->failed && reader_remaining(r) > 0) {
-                uint32_t name = reader_get_u32(r);
-                uint8_t flags = reader_get_u8(r);
-                uint32_t times = reader_get_u32(r);
-                instant at = watch_wall_to_instant((int64_t)reader_get_u64(r), time);
-
-                if (r->failed)
-                        return;
-                if (name == text_hash(ENTRY_FAILURES))
-                        watch_inherit_failure_streak(
-                                t, times < WATCH_FAILURE_STREAK_MAX ? (int)times : WATCH_FAILURE_STREAK_MAX);
-                else if (name == text_hash(ENTRY_TRANSITION) && t->transition_count < WATCH_TRANSITIONS_MAX)
-                        t->transition_at[t->transition_count++] = at;
-                for (size_t a = 0; a < w->config->alert_count; a++)
-                        if (alert_entry_id(&w->config->alert[a], false) == name ||
-                            alert_entry_id(&w->config->alert[a], true) == name)
-                                t->notify_state[a] = (struct watch_notify_state){
-                                        .notified = true,
-                                        .uncheckable = alert_entry_id(&w->config->alert[a], true) == name,
-                                        .ack_notified = flags & 1,
-                                        .reminder_count = times,
-                                        .notified_at = at};
-        }
 }
 
 int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
@@ -153,16 +72,18 @@ int watch_apply_target_record(struct watches *w, const uint8_t *bytes, size_t n,
         fresh.state = state == WATCH_TARGET_UNKNOWN && flags & FLAG_UNCHECKABLE
                               ? WATCH_TARGET_UNCHECKABLE
                               : (enum watch_target_state)state;
-        fresh.flapping = flags & FLAG_FLAPPING;
+        fresh.incident.flapping = flags & FLAG_FLAPPING;
         fresh.since_wall_us = since;
-        fresh.since = watch_wall_to_instant(since, time);
+        fresh.since = incident_wall_to_instant(since, time->now, time->wall_us);
         /* This node has just learned of the failure, for example after a restart, and cannot know whether a
          * dependency was failing a moment ago. Assume that one was, which delays the notification until the
          * service has had time to recover. */
         if (watch_target_is_failing(&fresh) && !watch_target_is_failing(t))
                 fresh.dependencies_recovered_at = time->now;
         text_copy(fresh.text, sizeof(fresh.text), text);
-        decode_entries(w, &fresh, &r, time);
+        uint32_t failures = incident_decode(&fresh.incident, w->config, time->now, time->wall_us, &r);
+        watch_inherit_failure_streak(&fresh, failures < WATCH_FAILURE_STREAK_MAX ? (int)failures
+                                                                                 : WATCH_FAILURE_STREAK_MAX);
         if (r.failed)
                 return -EBADMSG;
         *t = fresh;
@@ -180,11 +101,9 @@ void watch_reset_target_to_up(struct watches *w, size_t i, const struct watch_ti
         t->state = WATCH_TARGET_UP;
         t->since = time->now;
         t->since_wall_us = time->wall_us;
-        t->flapping = false;
-        t->transition_count = 0;
+        t->incident = (struct incident){0};
         watch_inherit_failure_streak(t, 0);
         t->text[0] = '\0';
-        memset(t->notify_state, 0, sizeof(t->notify_state));
 }
 
 /* Record format of a suppression (acknowledgment, silence or disabling): version u8, kind u8, about string,

@@ -1,4 +1,4 @@
-/* Records an event and sends alerts when a problem is confirmed and when it clears.
+/* Records an event when a problem is confirmed and when it clears, and describes problems for notifications.
  *
  * The node that delivers alerts does this for the whole cluster. Announced problems are kept in the
  * replicated alert state, so that a new leader or a restarted havend does not announce them again. */
@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
+#include "resource/director/director.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -19,20 +20,15 @@
 
 /* The problems that cause the events `down` and `up`. */
 #define SERVER_PROBLEMS "real-server-down virtual-service-down"
-/* An alert with the default events does not report these problems, because it reports another event for them,
- * or because an operator has asked for that state. */
-static const char covered_problems[] =
-        "real-server-down virtual-service-down node-offline node-check-down node-detached no-quorum group-failed "
-        "group-blocked group-check-down resource-failed failure-recorded watch-down watch-unknown maintenance";
 
 #define TITLE_SIZE (PROBLEM_CODE_SIZE + PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 32)
 
-static uint64_t problem_record_key(const struct problem *p)
+uint64_t monitoring_problem_key(enum alert_record_type type, const struct problem *p)
 {
         char name[TITLE_SIZE];
 
         text_format(name, sizeof(name), "%s\n%s\n%s\n%s", p->code, p->group, p->object, p->node);
-        return alert_state_key(ALERT_RECORD_PROBLEM, name);
+        return alert_state_key(type, name);
 }
 
 static bool decode_problem_record(const struct alert_record *r, struct problem *ret_problem)
@@ -54,14 +50,13 @@ static int write_problem_record(struct monitoring *mon, struct problem p)
 
         if (error)
                 return error;
-        error = monitoring_put_record(mon, problem_record_key(&p), ALERT_RECORD_PROBLEM, bytes, n);
+        error = monitoring_put_record(mon, monitoring_problem_key(ALERT_RECORD_PROBLEM, &p),
+                                      ALERT_RECORD_PROBLEM, bytes, n);
         free(bytes);
         return error;
 }
 
-/* Returns the name by which an alert's `for` setting selects the problem: WATCH:SERVICE, a group, a node, or
- * "". */
-static const char *get_problem_subject(const struct problem *p)
+const char *monitoring_problem_subject(const struct problem *p)
 {
         if (text_starts_with(p->object, "watch "))
                 return p->object + strlen("watch ");
@@ -72,7 +67,7 @@ static const char *get_problem_subject(const struct problem *p)
 static void log_problem_event(struct monitoring *mon, const struct problem *p, enum reason_code code,
                               const char *text)
 {
-        const char *name = get_problem_subject(p);
+        const char *name = monitoring_problem_subject(p);
         char subject[NAME_SIZE];
 
         text_format(subject, sizeof(subject), "%.*s", (int)strcspn(name, ":"), name);
@@ -93,83 +88,166 @@ static bool cause_includes_location(const struct problem *p)
                        p->code);
 }
 
-/* Logs an event and raises alerts for a confirmed problem. `cause` is the problem that explains it, or NULL.
- * Does nothing if the problem was already announced with the same or a higher severity.
+struct notification monitoring_describe_problem(const struct problem *p, unsigned type)
+{
+        struct notification n = {
+                .event = type, .kind = "problem", .severity = p->severity, .since_us = p->since_us};
+        char place[PROBLEM_SUBJECT_SIZE];
+        bool named = cause_includes_location(p), is_node = strcmp(p->code, "node-offline") == 0;
+        int clause = (int)strcspn(p->cause, is_node ? ":" : ";");
+
+        problem_format_subject(p, place);
+        text_copy(n.subject, sizeof(n.subject), monitoring_problem_subject(p));
+        if (type == ALERT_RESOLVED)
+                text_format(n.summary, sizeof(n.summary), "%s no longer has the problem %s", place, p->code);
+        else if (text_has_word(SERVER_PROBLEMS, p->code) && strchr(p->object, ':'))
+                text_format(n.summary, sizeof(n.summary), "%s%s is %s",
+                            text_starts_with(p->code, "real") ? "real server" : "virtual service",
+                            strchrnul(p->object, ' '), type == ALERT_UP ? "up again" : "down");
+        else if (type == ALERT_UP)
+                text_format(n.summary, sizeof(n.summary), "%s %s", is_node ? p->node : place,
+                            is_node ? "is online again" : "has recovered");
+        else if (named || (p->node[0] ? strstr(p->cause, p->node) != NULL : !p->group[0]))
+                text_format(n.summary, sizeof(n.summary), "%.*s", clause, p->cause);
+        else
+                text_format(n.summary, sizeof(n.summary), "%s: %.*s", place, clause, p->cause);
+        if (type & (ALERT_UP | ALERT_RESOLVED)) {
+                text_format(n.text, sizeof(n.text), "%s has cleared for %s", p->code, place);
+                n.since_us = instant_wall_clock_us();
+                return n;
+        }
+        size_t used = text_format(n.text, sizeof(n.text), "%s (%s)%s%s: %s", p->code,
+                                  problem_severity_name(p->severity), named ? "" : ", ", named ? "" : place,
+                                  p->cause);
+        if (used + strlen("; remedy: ") + strlen(p->remedy) < sizeof(n.text))
+                text_format(n.text + used, sizeof(n.text) - used, "; remedy: %s", p->remedy);
+        return n;
+}
+
+/* Logs an event for a confirmed problem. `cause` is the problem that explains it, or NULL. Does nothing if the
+ * problem was already announced with the same or a higher severity.
  *
- * In the record, `confirmed` is cleared while the alerts with the default events have not reported the problem
- * because it has a cause. They do so if it outlasts the cause. */
+ * Older releases have no incidents. They take `confirmed` in the record to mean that the alerts with the default
+ * events have reported the problem. */
 static void announce_problem(struct monitoring *mon, const struct problem *p, const struct problem *cause)
 {
-        char place[PROBLEM_SUBJECT_SIZE], brief[TITLE_SIZE + PROBLEM_TEXT_SIZE];
-        char full[sizeof(brief) + PROBLEM_TEXT_SIZE + 16];
+        char place[PROBLEM_SUBJECT_SIZE], full[TITLE_SIZE + 2 * PROBLEM_TEXT_SIZE + 16];
         struct problem known = {0}, record = *p;
-        bool is_known =
-                decode_problem_record(alert_state_get(mon->alert_state, problem_record_key(p)), &known);
-        bool is_new = !is_known || known.severity < p->severity;
+        bool is_known = decode_problem_record(
+                alert_state_get(mon->alert_state, monitoring_problem_key(ALERT_RECORD_PROBLEM, p)), &known);
 
-        /* A warning does not tell anybody that the service is down. */
-        if (cause && cause->severity == SEVERITY_WARNING && p->severity == SEVERITY_SERVICE_DOWN)
-                cause = NULL;
-        if (!is_new && (known.confirmed || cause))
+        if (is_known && known.severity >= p->severity) {
+                if (known.confirmed)
+                        monitoring_adopt_problem(mon, p);
                 return;
-        record.confirmed = known.confirmed || !cause;
+        }
+        record.confirmed = !cause;
         if (write_problem_record(mon, record) < 0)
                 /* Without a record, the problem would be announced again on every call. Skip it; the next
                  * attempt is in a second. */
                 return;
         bool named = cause_includes_location(p);
-        text_format(brief, sizeof(brief), "%s (%s)%s%s: %s", p->code, problem_severity_name(p->severity),
-                    named ? "" : ", ", named ? "" : problem_format_subject(p, place), p->cause);
+        size_t used = text_format(full, sizeof(full), "%s (%s)%s%s: %s; ", p->code,
+                                  problem_severity_name(p->severity), named ? "" : ", ",
+                                  named ? "" : problem_format_subject(p, place), p->cause);
         if (cause)
-                text_format(full, sizeof(full), "%s; caused by %s of %s", brief, cause->code,
+                text_format(full + used, sizeof(full) - used, "caused by %s of %s", cause->code,
                             problem_format_subject(cause, place));
         else
-                text_format(full, sizeof(full), "%s; remedy: %s", brief, p->remedy);
-        const char *text = strlen(full) < NOTIFICATION_TEXT_SIZE ? full : brief;
-        if (!cause && !text_has_word(covered_problems, p->code))
-                alert_queue_notify_defaults(mon->alert_queue, ALERT_PROBLEM, "problem",
-                                            get_problem_subject(p), text);
-        if (!is_new)
-                return;
+                text_format(full + used, sizeof(full) - used, "remedy: %s", p->remedy);
         log_problem_event(mon, p, CODE_PROBLEM_CONFIRMED, full);
-        core_raise_alert(mon->core, ALERT_PROBLEM, "problem", get_problem_subject(p), text);
+        struct notification n = monitoring_describe_problem(p, ALERT_PROBLEM);
+        if (strlen(full) < sizeof(n.text))
+                text_copy(n.text, sizeof(n.text), full);
+        monitoring_notify_problem(mon, p, n);
+        n.event = ALERT_DOWN;
         if (!is_known && text_has_word(SERVER_PROBLEMS, p->code))
-                core_raise_alert(mon->core, ALERT_DOWN, "problem", get_problem_subject(p), text);
+                monitoring_notify_problem(mon, p, n);
+}
+
+int monitoring_count_real_servers(const struct core *core, const char *endpoint, bool drained_too)
+{
+        const struct director *d;
+        struct ip ip;
+        uint16_t port;
+        int count = 0;
+
+        if (ip_parse_endpoint(endpoint, &ip, &port) < 0)
+                return 0;
+        for (int g = 0; g < (int)core->config->group_count; g++)
+                for (size_t i = 0; (d = engine_get_director(core->engine, g, i)); i++) {
+                        const struct director_plan *plan = director_get_plan(d);
+                        for (size_t s = 0; s < plan->service_count; s++)
+                                for (size_t k = 0; k < plan->service[s].server_count; k++) {
+                                        const struct real_server *r = &plan->service[s].server[k].real;
+                                        count += ip_equal(&r->ip, &ip) && (port == 0 || port == r->port) &&
+                                                 (drained_too || farm_server_state(director_get_farm(d), s,
+                                                                                   k) != SERVER_DRAINED);
+                                }
+                }
+        return count;
+}
+
+bool monitoring_is_group_running(const struct core *core, int group)
+{
+        struct state_reason reason;
+
+        return group >= 0 &&
+               cluster_group_status(core->cluster, (uint8_t)group, instant_now(), &reason) == GROUP_STARTED;
+}
+
+bool monitoring_has_recovered(const struct core *core, const struct problem *p)
+{
+        int group = config_find_group(core->config, p->group);
+
+        if (p->group[0] && !monitoring_is_group_running(core, group))
+                return false;
+        return group < 0 || !text_starts_with(p->object, "real ") ||
+               !core_group_has_node(&core->config->group[group], core->self) ||
+               monitoring_count_real_servers(core, p->object + strlen("real "), false) > 0;
 }
 
 static void announce_problem_cleared(struct monitoring *mon, const struct problem *p)
 {
-        char place[PROBLEM_SUBJECT_SIZE], text[TITLE_SIZE];
+        struct notification n = monitoring_describe_problem(p, ALERT_RESOLVED);
 
-        monitoring_erase_record(mon, problem_record_key(p));
-        text_format(text, sizeof(text), "%s has cleared for %s", p->code, problem_format_subject(p, place));
-        log_problem_event(mon, p, CODE_PROBLEM_CLEARED, text);
-        core_raise_alert(mon->core, ALERT_RESOLVED, "problem", get_problem_subject(p), text);
-        if (text_has_word(SERVER_PROBLEMS, p->code))
-                core_raise_alert(mon->core, ALERT_UP, "problem", get_problem_subject(p), text);
-        else if (p->confirmed && !text_has_word(covered_problems, p->code))
-                alert_queue_notify_defaults(mon->alert_queue, ALERT_RESOLVED, "problem",
-                                            get_problem_subject(p), text);
+        monitoring_erase_record(mon, monitoring_problem_key(ALERT_RECORD_PROBLEM, p));
+        log_problem_event(mon, p, CODE_PROBLEM_CLEARED, n.text);
+        monitoring_notify_problem(mon, p, n);
+        if (text_has_word(SERVER_PROBLEMS, p->code) && monitoring_has_recovered(mon->core, p))
+                monitoring_notify_problem(mon, p, monitoring_describe_problem(p, ALERT_UP));
 }
 
-/* Returns whether the announced problem `p` might still exist. That is the case if it is in the current
- * problem list. It is also the case if too little is known about the problem's node: the node is offline, its
- * problem report or a check result is missing, or it has problems that are not confirmed yet. */
-static bool problem_may_still_exist(const struct core *core, const struct problem *p, instant now)
+/* Returns whether the other problem hides whether `p` still exists. */
+static bool hides_problem(const struct problem *other, const struct problem *p)
+{
+        /* Nothing is observed of a group that is down. A virtual service that is down omits its servers. */
+        if (other->severity == SEVERITY_SERVICE_DOWN && p->group[0] && strcmp(other->group, p->group) == 0)
+                return strcmp(other->code, "virtual-service-down") != 0 ||
+                       strcmp(p->code, "real-server-down") == 0;
+        return strcmp(other->node, p->node) == 0 &&
+               (!other->confirmed || strcmp(other->code, "report-missing") == 0 ||
+                (strcmp(other->code, "readiness-unknown") == 0 && strcmp(other->object, p->object) == 0));
+}
+
+span monitoring_problem_clear_delay(const struct core *core, const struct problem *p)
 {
         const struct problem_list *list = core_problems_get_list(core);
+        int node = config_find_node(core->config, p->node), group = config_find_group(core->config, p->group);
+        const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
 
-        for (size_t i = 0; i < list->count; i++) {
-                const struct problem *other = &list->item[i];
-                if (strcmp(other->node, p->node) != 0)
-                        continue;
-                if (!other->confirmed || problem_compare(other, p) == 0 ||
-                    strcmp(other->code, "report-missing") == 0 ||
-                    (strcmp(other->code, "readiness-unknown") == 0 && strcmp(other->object, p->object) == 0))
-                        return true;
+        for (size_t i = 0; i < list->count; i++)
+                if (problem_compare(&list->item[i], p) == 0 || hides_problem(&list->item[i], p))
+                        return SPAN_FOREVER;
+        if (p->node[0] && node >= 0 && node != core->self && core_is_offline(core, node, instant_now()))
+                return SPAN_FOREVER;
+        /* A director that has been running for a while lists a failed server within seconds. */
+        if (strcmp(p->code, "real-server-down") == 0 && a && a->owner != NODE_NONE) {
+                int64_t started_us = core_group_start_time(core, group, a->owner, a->epoch);
+                if (started_us && instant_wall_clock_us() - started_us > WARNING_CLEAR_DELAY.us)
+                        return PROBLEM_CLEAR_DELAY;
         }
-        int node = p->node[0] ? config_find_node(core->config, p->node) : -1;
-        return node >= 0 && node != core->self && core_is_offline(core, node, now);
+        return p->severity == SEVERITY_WARNING ? WARNING_CLEAR_DELAY : PROBLEM_CLEAR_DELAY;
 }
 
 /* Announces as resolved each problem that has been missing from the problem list for long enough. Problems
@@ -181,11 +259,12 @@ static void announce_cleared_problems(struct monitoring *mon, instant now, struc
 
         for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_PROBLEM};
              (r = alert_state_next(&at));) {
-                if (!decode_problem_record(r, &p) || problem_may_still_exist(mon->core, &p, now))
+                span needed = decode_problem_record(r, &p) ? monitoring_problem_clear_delay(mon->core, &p)
+                                                           : SPAN_FOREVER;
+                if (needed.us == SPAN_FOREVER.us)
                         continue;
                 const struct problem *before = problem_list_find(&mon->disappeared_problems, &p);
                 instant since = {before ? before->since_us : now.us};
-                span needed = p.severity == SEVERITY_WARNING ? WARNING_CLEAR_DELAY : PROBLEM_CLEAR_DELAY;
                 if (instant_reached(now, instant_add(since, needed))) {
                         announce_problem_cleared(mon, &p);
                         continue;
@@ -201,8 +280,6 @@ void monitoring_announce_problems(struct monitoring *mon, enum alert_queue_role 
 {
         struct problem_list absent = {0};
 
-        if (!mon->core->problems || mon->core->exiting)
-                return;
         /* Announcing a problem can cause the list to be rebuilt, so fetch the list again in each iteration,
          * and copy the entry. */
         for (size_t i = 0; role != ALERT_QUEUE_STANDBY && i < core_problems_get_list(mon->core)->count; i++) {

@@ -170,7 +170,8 @@ static void expire_suppressions(struct monitoring *mon)
         for (size_t i = watches_suppression_count(mon->watches); i-- > 0;) {
                 struct watch_suppression m = *watches_get_suppression(mon->watches, i);
                 if (instant_reached(now, m.until) || (m.type == SUPPRESSION_ACKNOWLEDGED &&
-                                                      !watches_suppression_covers_failure(mon->watches, &m)))
+                                                      !watches_suppression_covers_failure(mon->watches, &m) &&
+                                                      !monitoring_covers_incident(mon, &m)))
                         monitoring_remove_suppression(mon, m.type, m.about);
         }
 }
@@ -272,8 +273,8 @@ static void monitoring_restore_trap(struct monitoring *mon, const struct watch_c
 
         if (read_trap_record(mon, trap_record_format_name(mon->watches, t, id->check, name), &history))
                 checker_restore_trap(mon->core->checker, id->id,
-                                     watch_wall_to_instant(history.wall_us, &time), history.status,
-                                     history.message);
+                                     incident_wall_to_instant(history.wall_us, time.now, time.wall_us),
+                                     history.status, history.message);
 }
 
 /* Erases the saved results of `trap` checks that are no longer configured from the replicated alert state. */
@@ -388,6 +389,18 @@ static enum alert_queue_role get_alert_delivery_role(const struct monitoring *mo
                        : ALERT_QUEUE_STANDBY;
 }
 
+/* Returns whether a link to the node works that carries the alert state. Serial and disk links do not. */
+static bool shares_alert_state(const struct core *core, uint8_t node, instant now)
+{
+        span silent;
+
+        for (uint8_t i = 0; node != core->self && i < core->config->link_count; i++)
+                if (core->config->link[i].type != LINK_SERIAL && core->config->link[i].type != LINK_DISK &&
+                    cluster_link_state(core->cluster, node, i, now, &silent) == LINK_UP)
+                        return true;
+        return node == core->self;
+}
+
 void core_watch_update(struct core *core)
 {
         struct monitoring *mon = core->monitoring;
@@ -397,8 +410,11 @@ void core_watch_update(struct core *core)
                 return;
         uint8_t leader = cluster_leader(core->cluster);
         bool leads = leader == core->self && cluster_has_lease(core->cluster, now);
-        if (leader != NODE_NONE)
+        if (leader != NODE_NONE && shares_alert_state(core, leader, now))
                 mon->leader_seen = now;
+        if (leader != mon->leader)
+                mon->announcer_due = instant_add(now, NEW_LEADER_ALERT_DELAY_MAX);
+        mon->leader = leader;
         if (!leads)
                 mon->leader_since = INSTANT_NEVER;
         else if (mon->leader_since.us == INSTANT_NEVER.us)
@@ -415,6 +431,11 @@ void core_watch_update(struct core *core)
                 monitoring_schedule_notifications(mon);
         }
         publish_remaining_silence_times(mon, now);
+        uint32_t peers = 0;
+        for (uint8_t i = 0; i < core->config->node_count; i++)
+                if (i != core->self && shares_alert_state(core, i, now))
+                        peers |= 1U << i;
+        alert_queue_set_peers(mon->alert_queue, peers, leader == NODE_NONE ? core->self : leader);
         alert_queue_set_role(mon->alert_queue, get_alert_delivery_role(mon, now));
 }
 
@@ -423,7 +444,10 @@ static void on_tick(void *user)
         struct monitoring *mon = user;
 
         core_watch_update(mon->core);
-        monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
+        if (mon->core->problems && !mon->core->exiting) {
+                monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
+                monitoring_update_incidents(mon, get_alert_delivery_role(mon, instant_now()));
+        }
         monitoring_publish_check_results(mon);
 }
 
@@ -452,8 +476,10 @@ int core_watch_open(struct core *core)
 {
         struct monitoring *mon = calloc(1, sizeof(*mon));
         char program[PATH_SIZE], path[PATH_SIZE];
-        const struct alert_queue_hooks hooks = {
-                .on_delivery_event = on_delivery_error, .on_change = on_alert_queue_change, .user = mon};
+        const struct alert_queue_hooks hooks = {.on_delivery_event = on_delivery_error,
+                                                .on_change = on_alert_queue_change,
+                                                .describe_impact = monitoring_describe_impact,
+                                                .user = mon};
         uint64_t instance;
 
         if (!mon)
@@ -462,6 +488,7 @@ int core_watch_open(struct core *core)
         mon->core = core;
         mon->leader_since = INSTANT_NEVER;
         mon->leader_seen = instant_now();
+        mon->leader = NODE_NONE;
         randombytes_buf(&instance, sizeof(instance));
         uv_timer_init(core->loop, &mon->evaluation_timer);
         mon->evaluation_timer.data = mon;
@@ -511,37 +538,6 @@ int core_watch_reload(struct core *core)
         core_watch_update(core);
         monitoring_schedule_notifications(mon);
         return error;
-}
-
-/* Returns whether the alert only repeats that a group is being retried. Of a series of retries, a node reports
- * the first failure and the recovery. */
-static bool is_repeated_retry_alert(struct core *core, unsigned on, const char *subject)
-{
-        int group = config_find_group(core->config, subject);
-
-        if (group < 0 || !(on & (ALERT_DOWN | ALERT_UP | ALERT_MOVED)) ||
-            !cluster_is_retrying_group(core->cluster, (uint8_t)group))
-                return false;
-        bool repeated = core->started[group].retry_alerted;
-        core->started[group].retry_alerted |= on == ALERT_DOWN;
-        return repeated;
-}
-
-void core_update_retry_alerts(struct core *core, int group)
-{
-        if (!core->started[group].retry_alerted || cluster_is_retrying_group(core->cluster, (uint8_t)group))
-                return;
-        core->started[group].retry_alerted = false;
-        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self, instant_now()) ==
-            GROUP_STARTED)
-                core_raise_alert(core, ALERT_UP, cluster_log_event_type_name(EVENT_GROUP_STARTED),
-                                 core->config->group[group].name, "has recovered after repeated failures");
-}
-
-void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
-{
-        if (core->monitoring && !is_repeated_retry_alert(core, on, subject))
-                alert_queue_notify_subscribers(core->monitoring->alert_queue, on, kind, subject, text, NULL);
 }
 
 void core_watch_close(struct core *core)

@@ -35,6 +35,8 @@ struct monitoring {
         uint64_t *key;             /* for each watched service, the key of its record in `alert_state` */
         instant leader_since;      /* INSTANT_NEVER unless this node is the leader and has a lease */
         instant leader_seen;
+        uint8_t leader;
+        instant announcer_due;    /* when `leader` must have shown that it announces incidents */
         instant silences_updated; /* when this node last rewrote the remaining time of alert silences */
         /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
          * measured yet. */
@@ -69,9 +71,39 @@ int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppre
 /* Removes an alert suppression (an acknowledgment, a silence or a disabled check) on all nodes. */
 void monitoring_remove_suppression(struct monitoring *mon, enum watch_suppression_type kind,
                                    const char *about);
-/* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
- * problem_alerts.c. */
+/* Records events for the changes in the list of problems. Called once a second. This function and the next seven
+ * are defined in problem_alerts.c. */
 void monitoring_announce_problems(struct monitoring *mon, enum alert_queue_role role);
+/* Returns the key of a record of this type about the problem. */
+uint64_t monitoring_problem_key(enum alert_record_type type, const struct problem *p);
+/* Returns the name by which an alert's `for` setting selects the problem: WATCH:SERVICE, a group, a node, or
+ * "". */
+const char *monitoring_problem_subject(const struct problem *p);
+/* Describes a problem as a notification of this type. */
+struct notification monitoring_describe_problem(const struct problem *p, unsigned type);
+/* Returns how many virtual services of this node's directors have the real server ADDRESS[:PORT]. */
+int monitoring_count_real_servers(const struct core *core, const char *endpoint, bool drained_too);
+bool monitoring_is_group_running(const struct core *core, int group);
+/* Returns whether the object of a problem that has cleared works again, and was not just stopped, drained or
+ * removed. */
+bool monitoring_has_recovered(const struct core *core, const struct problem *p);
+/* Returns how long a problem that is not listed must stay so to count as cleared, or SPAN_FOREVER if its end
+ * cannot be observed now. */
+span monitoring_problem_clear_delay(const struct core *core, const struct problem *p);
+
+/* Begins, reports and ends the incidents of the cluster. Called once a second. This function and the next five
+ * are defined in incidents.c. */
+void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role role);
+/* Handles an event of the notification type `on`. */
+void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum reason_code code,
+                         const char *subject, const char *text);
+/* Queues an event about the problem for the alerts that list it. */
+void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n);
+/* Records that an older release has reported the problem, unless it has an incident. */
+void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p);
+/* Returns whether the suppression covers an open incident of the cluster. */
+bool monitoring_covers_incident(const struct monitoring *mon, const struct watch_suppression *mark);
+void monitoring_describe_impact(void *user, const struct notification *lead, char *text, size_t size);
 /* Replicates the results of the node and group health checks that run on this node, so that other nodes can
  * display them. Called once a second. Defined in check_results.c. */
 void monitoring_publish_check_results(struct monitoring *mon);

@@ -196,6 +196,7 @@ static void on_alert_state_record(void *user, const struct alert_record *r)
         case ALERT_RECORD_SUPPRESSION: apply_suppression_record(mon, r, SPAN_ZERO); break;
         case ALERT_RECORD_WATCH_SUMMARY:
         case ALERT_RECORD_NOTIFICATION:
+        case ALERT_RECORD_DELIVERY_TURN:
         case ALERT_RECORD_LAST_TRAP:
         case ALERT_RECORD_DELIVERY_HISTORY:
         case ALERT_RECORD_GROUP_PLACEMENT:
@@ -203,6 +204,8 @@ static void on_alert_state_record(void *user, const struct alert_record *r)
         case ALERT_RECORD_FAILOVER_TEST: break;
         case ALERT_RECORD_DRAIN: core_apply_drains(mon->core, r); return;
         case ALERT_RECORD_PROBLEM:
+        case ALERT_RECORD_INCIDENT:
+        case ALERT_RECORD_ANNOUNCER:
         case ALERT_RECORD_CHECK_RESULT:
         case ALERT_RECORD_AGENT_SHARED_DATA: return; /* These records cause no notifications. */
         }

@@ -101,7 +101,7 @@ static const char *suppression_reason(const struct monitoring *mon, const struct
         for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
                 if (watches_find_suppression(mon->watches, t, kinds[i], time->now))
                         return suppression_names[kinds[i]];
-        return t->dependency_failing ? "behind a failure" : t->flapping ? "flapping" : "";
+        return t->dependency_failing ? "behind a failure" : t->incident.flapping ? "flapping" : "";
 }
 
 /* Counts, for each `watch` section, the monitored services whose check cannot be run
@@ -259,6 +259,15 @@ static bool are_all_failures_acknowledged(const struct monitoring *mon, instant 
         return true;
 }
 
+/* Returns whether `about` names the cluster, or one of its nodes, groups or real servers. */
+static bool names_cluster_object(const struct core *core, const char *about)
+{
+        if (about[0] == '@')
+                return monitoring_count_real_servers(core, about + 1, true) > 0;
+        return strcmp(about, core->config->cluster) == 0 || config_find_node(core->config, about) >= 0 ||
+               config_find_group(core->config, about) >= 0;
+}
+
 void core_handle_monitoring_command(struct core *core, const struct request *request, struct api_reply *reply)
 {
         struct monitoring *mon = core->monitoring;
@@ -278,21 +287,25 @@ void core_handle_monitoring_command(struct core *core, const struct request *req
                 remove_suppressions(mon, request->about, m.who, reply);
                 return;
         }
-        if (!watches_has_matching_target(mon->watches, request->about)) {
-                text_format(text, sizeof(text),
-                            "there is no monitored object '%s'; 'haven checks' lists them all",
-                            request->about);
+        bool covers_incident = monitoring_covers_incident(mon, &m);
+        if (!covers_incident && !watches_has_matching_target(mon->watches, m.about) &&
+            !names_cluster_object(core, m.about)) {
+                text_format(
+                        text, sizeof(text),
+                        "there is no monitored object '%s'; name a node, a group, a real server as @ADDRESS, the code of a current problem, or a service that 'haven checks' lists",
+                        request->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        if (request->type == REQUEST_ACK && !watches_suppression_covers_failure(mon->watches, &m)) {
+        if (request->type == REQUEST_ACK && !covers_incident &&
+            !watches_suppression_covers_failure(mon->watches, &m)) {
                 text_format(text, sizeof(text), "%s has no failure to acknowledge", request->about);
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
         if (has_suppression(mon, &m) &&
-            (request->type == REQUEST_DISABLE ||
-             (request->type == REQUEST_ACK && are_all_failures_acknowledged(mon, time.now))))
+            (request->type == REQUEST_DISABLE || (request->type == REQUEST_ACK && !covers_incident &&
+                                                  are_all_failures_acknowledged(mon, time.now))))
                 api_reply_mark_unchanged(reply);
         int error = monitoring_add_suppression(mon, &m);
         text_format(text, sizeof(text), "%s by %s%s%s", suppression_names[m.type], m.who,

@@ -19,9 +19,11 @@ static const struct notification one = {.event = ALERT_DOWN,
                                         .node = "alpha",
                                         .wall_us = 1700000000000000};
 
+#define HEAD "[shop] down: web:http@10.1.0.1"
+
 static void expect(enum webhook_style style, const char *text)
 {
-        json_t *message = chat_build_payload(style, "shop", &one, 1);
+        json_t *message = chat_build_payload(style, HEAD, &one, 1);
         char *made = json_dumps(message, JSON_COMPACT | JSON_SORT_KEYS);
 
         assert_string_equal(made, text);
@@ -33,7 +35,6 @@ static void expect(enum webhook_style style, const char *text)
 static void each_service_gets_its_format(void **state)
 {
 #define SEEN "\\nreported by alpha, 2023-11-14T22:13:20Z"
-#define HEAD "[shop] down: web:http@10.1.0.1"
         expect(WEBHOOK_SLACK,
                "{\"text\":\"`" HEAD "`\\n```\\nsaid ''' &lt;!channel&gt; &amp; \\\"no\\\"" SEEN "\\n```\"}");
         expect(WEBHOOK_MATTERMOST,
@@ -59,7 +60,7 @@ static void each_service_gets_its_format(void **state)
 
 static size_t length(enum webhook_style style, const struct notification *n)
 {
-        json_t *message = chat_build_payload(style, "shop", n, chat_max_batch_size(style));
+        json_t *message = chat_build_payload(style, HEAD, n, chat_max_batch_size(style));
         const char *text = json_string_value(json_object_get(message, "text"));
         size_t size = 0;
 

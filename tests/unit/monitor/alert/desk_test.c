@@ -415,6 +415,53 @@ static void isolated_node_delivers_its_unshared_alerts(void **state)
         end();
 }
 
+static struct alert_state *follower_state;
+
+static bool has_turn_record(size_t count)
+{
+        return alert_state_count(board, ALERT_RECORD_DELIVERY_TURN) == count;
+}
+
+static bool follower_has_delivered(size_t unused)
+{
+        return alert_state_count(follower_state, ALERT_RECORD_NOTIFICATION) == 0;
+}
+
+/* The program fails at its first call only. */
+static void another_node_delivers_once_if_the_leader_fails(void **state)
+{
+        const struct alert_queue_hooks hooks = {.on_delivery_event = on_trouble, .on_change = on_change};
+        struct alert_queue *follower;
+
+        begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $(wc -l <told) != 1'\" }");
+        follower_state = alert_state_new(1, 11);
+        assert_int_equal(alert_queue_new(&loop, config, 0, follower_state, "/none", &hooks, &follower), 0);
+        alert_queue_set_peers(desk, 1U << 0, 1);
+        alert_queue_set_peers(follower, 1U << 1, 1);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        run_until(has_turn_record, 1);
+        talk(follower_state, board);
+        alert_queue_deliver_due(follower);
+        run_until(follower_has_delivered, 0);
+        talk(follower_state, board);
+        assert_true(has_turn_record(0) && are_left(0));
+        assert_string_equal(told(), "a\na\n");
+        alert_queue_free(follower);
+        alert_state_free(follower_state);
+        end();
+}
+
+static void leader_takes_the_turn_back_from_a_silent_node(void **state)
+{
+        begin("alert exec { timeout = 1s  command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $(wc -l <told) != 1'\" }");
+        alert_queue_set_peers(desk, 1U << 0, 1);
+        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        run_until(has_turn_record, 1);
+        until(0);
+        assert_true(has_turn_record(0));
+        end();
+}
+
 /* Stands in for haven-alert: does so with the message $m, which it has written down. */
 static void make_server(const char *answer)
 {
@@ -665,6 +712,8 @@ int main(void)
                 cmocka_unit_test(rate_limit_survives_a_change_of_sender),
                 cmocka_unit_test(full_queue_drops_the_oldest_and_reports_it),
                 cmocka_unit_test(leader_delivers_for_other_nodes_once),
+                cmocka_unit_test(another_node_delivers_once_if_the_leader_fails),
+                cmocka_unit_test(leader_takes_the_turn_back_from_a_silent_node),
                 cmocka_unit_test(isolated_node_delivers_its_unshared_alerts),
                 cmocka_unit_test(gathered_notifications_stay_one_message),
                 cmocka_unit_test(invalid_utf8_does_not_lose_a_mail),

@@ -7,3 +7,6 @@ test('watch-problem-record', executable('test-watch-problem-record', 'problem_re
                                         c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
                                         dependencies: [watch, cluster, problem, cmocka]))
 test('watch-check-record', executable('test-watch-check-record', 'check_record_test.c', dependencies: [watch, cmocka]))
+test('watch-incident', executable('test-watch-incident', 'incident_test.c', link_with: cluster_sample,
+                                  c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
+                                  dependencies: [alert, cluster, cmocka]))

@@ -452,7 +452,7 @@ static void invalid_record_is_refused(void **state)
         assert_int_equal(watch_apply_target_record(s.w, bytes, n, &s.time), 0);
         memset(bytes + n, 7, 17); /* an entry that a later release adds */
         assert_int_equal(watch_apply_target_record(s.w, bytes, n + 17, &s.time), 0);
-        assert_true(watches_get_target(s.w, 0)->notify_state[0].notified);
+        assert_true(watches_get_target(s.w, 0)->incident.notify_state[0].notified);
         n = watch_encode_suppression(&m, &s.time, bytes);
         assert_int_equal(watch_decode_suppression(bytes, n, SPAN_ZERO, &s.time, &read), 0);
         assert_string_equal(read.text, "new disk");

@@ -1,0 +1,777 @@
+/* The incidents of the cluster's nodes, groups and other objects; haven-alerts(7) gives the rules.
+ *
+ * A confirmed problem or the event of a failure begins an incident, on any node. The leader announces it when
+ * the cluster has settled, and ends it when the recovery has been observed. An alert with its own list of types
+ * gets each event of those types at once instead, and only the reminders and the like from the incident. */
+#include "daemon/core/monitoring/watch.h"
+
+#include "base/duration.h"
+#include "base/parse.h"
+#include "base/text.h"
+#include "daemon/core/problems/problems.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* An incident is announced after this time even if the cluster has not settled. A group that is still starting
+ * has become a confirmed problem by then. */
+#define SETTLE_MAX span_s(30)
+/* A problem that begins within this time around the failure of a node or its network is a consequence. */
+#define CONSEQUENCE_BEFORE span_s(15)
+#define CONSEQUENCE_AFTER  span_s(120)
+#define CONSEQUENCE_GRACE  span_s(40)  /* How long a consequence may outlast its cause unannounced. */
+#define PLANNED_WORK_MAX   span_s(600) /* How long a node in standby may be offline or have a problem. */
+#define FLAP_WINDOW        span_s(300) /* A second failure within this time is flapping. */
+#define LASTING_FAILURE    span_s(60)  /* A flapping object that stays down this long is reported again. */
+#define CLOCK_SLACK        span_s(2)   /* Problems are noticed later than the moves that they cause. */
+
+#define GROUP_FAILURES "group-failed group-blocked group-not-running group-check-down resource-failed"
+#define NODE_FAILURES  "node-offline interface-down gateway-unreachable node-check-down link-down link-one-way"
+
+/* The incidents whose notifications are not `problem` and `resolved`, with the kinds of their events. */
+static const struct incident_type {
+        const char *code;
+        unsigned failure;
+        const char *kind, *recovery_kind;
+} incident_types[] = {
+        {"node-offline", ALERT_DOWN, "node-down", "node-up"},
+        {"node-check-down", ALERT_DOWN, "check-down", "check-up"},
+        {"state-unwritable", ALERT_DOWN, "disk-down", "disk-up"},
+        {"lease-lost", ALERT_DOWN, "lease-lost", "node-up"},
+        {"group-failed", ALERT_DOWN, "group-failed", "group-started"},
+        {"real-server-down", ALERT_DOWN, "problem", "problem"},
+        {"virtual-service-down", ALERT_DOWN, "problem", "problem"},
+        {"no-quorum", ALERT_QUORUM_LOST, "quorum-lost", "problem"},
+        {NULL, ALERT_PROBLEM, "problem", "problem"},
+};
+
+static const struct incident_type *get_type(const struct problem *p)
+{
+        const struct incident_type *type = incident_types;
+
+        while (type->code && strcmp(type->code, p->code) != 0)
+                type++;
+        return type;
+}
+
+static instant wall_now(void)
+{
+        return (instant){instant_wall_clock_us()};
+}
+
+/* --- Records --- */
+
+/* Returns the incident's own version of a problem. All failures of a group are one incident if clients are
+ * affected, and otherwise one on each node. */
+static struct problem identify(const struct core *core, struct problem p)
+{
+        int g = config_find_group(core->config, p.group);
+
+        if (strcmp(p.code, "node-detached") == 0)
+                text_copy(p.code, sizeof(p.code), "node-offline");
+        if (g < 0 || !(text_has_word(GROUP_FAILURES, p.code) ||
+                       (core->config->group[g].everywhere && strcmp(p.code, "failure-recorded") == 0)))
+                return p;
+        text_copy(p.code, sizeof(p.code), "group-failed");
+        text_format(p.object, sizeof(p.object), "group %s", core->config->group[g].name);
+        if (p.severity == SEVERITY_SERVICE_DOWN)
+                p.node[0] = '\0';
+        return p;
+}
+
+static uint64_t incident_key(const struct problem *identity)
+{
+        return monitoring_problem_key(ALERT_RECORD_INCIDENT, identity);
+}
+
+static bool decode(const struct monitoring *mon, const struct alert_record *r, struct cluster_incident *ret)
+{
+        return r && cluster_incident_decode(r->bytes, r->size, mon->core->config, wall_now(), ret);
+}
+
+/* Returns the stored incident, or else one that has not begun. */
+static struct cluster_incident load(const struct monitoring *mon, const struct problem *identity)
+{
+        struct cluster_incident i = {.problem = *identity};
+
+        decode(mon, alert_state_get(mon->alert_state, incident_key(identity)), &i);
+        return i;
+}
+
+static void store(struct monitoring *mon, const struct cluster_incident *i)
+{
+        uint8_t bytes[CLUSTER_INCIDENT_RECORD_MAX];
+
+        if (monitoring_put_record(mon, incident_key(&i->problem), ALERT_RECORD_INCIDENT, bytes,
+                                  cluster_incident_encode(i, mon->core->config, bytes)) == 0)
+                monitoring_schedule_save(mon);
+}
+
+/* --- Acknowledgments and silences --- */
+
+/* Returns whether the object of the problem is a real server with this address and, unless it is 0, port. */
+static bool is_real_server(const struct problem *p, const struct ip *ip, uint16_t port)
+{
+        struct ip own;
+        uint16_t own_port;
+
+        return text_starts_with(p->object, "real ") &&
+               ip_parse_endpoint(p->object + strlen("real "), &own, &own_port) == 0 && ip_equal(&own, ip) &&
+               (port == 0 || port == own_port);
+}
+
+static bool covers(const struct monitoring *mon, const struct watch_suppression *m, const struct problem *p)
+{
+        struct ip ip;
+        uint16_t port;
+
+        if (m->type == SUPPRESSION_ACKNOWLEDGED && p->since_us > m->since_wall_us)
+                return false;
+        if (m->about[0] == '@')
+                return ip_parse_endpoint(m->about + 1, &ip, &port) == 0 && is_real_server(p, &ip, port);
+        /* A cluster often has the name of its group. The name then selects the group only. */
+        return strcmp(m->about, p->group) == 0 || strcmp(m->about, p->node) == 0 ||
+               strcmp(m->about, p->code) == 0 ||
+               (strcmp(m->about, mon->core->config->cluster) == 0 &&
+                config_find_group(mon->core->config, m->about) < 0 &&
+                config_find_watch(mon->core->config, m->about) < 0);
+}
+
+/* Returns an acknowledgment of the problem or, if `ack` is false, a silence or disabling. */
+static const struct watch_suppression *find_suppression(const struct monitoring *mon, const struct problem *p,
+                                                        bool ack)
+{
+        for (size_t k = 0; k < watches_suppression_count(mon->watches); k++) {
+                const struct watch_suppression *m = watches_get_suppression(mon->watches, k);
+                if ((m->type == SUPPRESSION_ACKNOWLEDGED) == ack &&
+                    !instant_reached(instant_now(), m->until) && covers(mon, m, p))
+                        return m;
+        }
+        return NULL;
+}
+
+bool monitoring_covers_incident(const struct monitoring *mon, const struct watch_suppression *mark)
+{
+        const struct alert_record *r;
+        struct cluster_incident i;
+
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_INCIDENT}; (r = alert_state_next(&at));)
+                if (decode(mon, r, &i) && (i.failing || i.state.flapping) && covers(mon, mark, &i.problem))
+                        return true;
+        return false;
+}
+
+/* --- The beginning of an incident --- */
+
+static void describe(struct cluster_incident *i, const struct notification *n)
+{
+        text_copy(i->summary, sizeof(i->summary), n->summary);
+        text_copy(i->problem.cause, sizeof(i->problem.cause), n->text);
+}
+
+/* Records that the object is failing. */
+static void begin(struct monitoring *mon, const struct problem *identity, const struct notification *n,
+                  const char *kind)
+{
+        struct cluster_incident i = load(mon, identity);
+        bool is_worse = i.failing && identity->severity > i.problem.severity;
+
+        if (!i.failing || is_worse || i.announced || i.consequence)
+                describe(&i, n);
+        if (is_worse || (!i.failing && !i.state.flapping)) {
+                i.problem.severity = identity->severity;
+                i.problem.since_us = is_worse ? wall_now().us : identity->since_us;
+                i.announced = i.consequence = i.withheld = false;
+                memset(i.state.notify_state, 0, sizeof(i.state.notify_state));
+                text_copy(i.kind, sizeof(i.kind), kind);
+        }
+        if (!i.failing) {
+                incident_record_transition(&i.state, wall_now());
+                if (incident_count_transitions(&i.state, wall_now(), FLAP_WINDOW) >
+                    CLUSTER_INCIDENT_TRANSITIONS_MAX)
+                        i.state.transition_count = CLUSTER_INCIDENT_TRANSITIONS_MAX;
+        }
+        if (!i.consequence)
+                i.wait_until.us = 0;
+        i.failing = true;
+        store(mon, &i);
+}
+
+/* A watch has incidents of its own, and maintenance is not a failure. */
+static bool is_incident(const struct problem *p)
+{
+        return p->confirmed && !text_has_word("watch-down watch-unknown maintenance", p->code);
+}
+
+static void begin_from_problem(struct monitoring *mon, const struct problem *p)
+{
+        struct problem identity = identify(mon->core, *p);
+        struct notification n = monitoring_describe_problem(p, ALERT_PROBLEM);
+
+        begin(mon, &identity, &n, get_type(&identity)->kind);
+}
+
+void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p)
+{
+        struct problem identity = identify(mon->core, *p);
+        uint64_t key = incident_key(&identity);
+
+        if (!is_incident(p) || alert_state_get(mon->alert_state, key) ||
+            alert_state_is_erased(mon->alert_state, key))
+                return;
+        begin_from_problem(mon, p);
+        struct cluster_incident i = load(mon, &identity);
+        i.announced = true;
+        for (size_t a = 0; a < mon->core->config->alert_count; a++)
+                i.state.notify_state[a] = (struct incident_notify_state){
+                        .notified = mon->core->config->alert[a].unacknowledged.us == 0,
+                        .notified_at = wall_now()};
+        store(mon, &i);
+}
+
+/* --- Events --- */
+
+/* Returns whether the alert gets the failures and recoveries of incidents, rather than events. */
+static bool follows_incidents(const struct config_alert *a)
+{
+        return a->on == ALERT_DEFAULT_EVENTS || a->unacknowledged.us > 0;
+}
+
+static void notify_event(struct monitoring *mon, const struct problem *identity, struct notification n)
+{
+        struct cluster_incident i = load(mon, identity);
+        bool silenced = find_suppression(mon, identity, false);
+
+        n.incident = incident_key(identity);
+        for (int k = 0; k < (int)mon->core->config->alert_count; k++) {
+                const struct config_alert *a = &mon->core->config->alert[k];
+                /* These types have no recovery, so no incident reports them. */
+                bool is_singular = n.event & (ALERT_SPLIT_BRAIN | ALERT_FENCED | ALERT_BLOCKED);
+                bool is_awaited = n.event & (ALERT_UP | ALERT_RESOLVED) && i.state.notify_state[k].notified;
+
+                if (a->on & n.event && alert_matches_subject(a, n.subject) && (!silenced || is_awaited) &&
+                    (is_singular ? a->unacknowledged.us == 0
+                                 : !follows_incidents(a) && !(i.state.flapping && a->on & ALERT_FLAPPING)))
+                        alert_queue_put(mon->alert_queue, k, n, NULL);
+        }
+}
+
+void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n)
+{
+        struct problem identity = identify(mon->core, *p);
+
+        notify_event(mon, &identity, n);
+}
+
+/* Returns the identity of the incident to which an event about a group or a node belongs. */
+static struct problem identify_event(const struct core *core, const char *kind, const char *subject)
+{
+        struct problem p = {.severity = SEVERITY_REDUNDANCY_LOST, .since_us = wall_now().us};
+        int g = text_starts_with(kind, "node-") ? -1 : config_find_group(core->config, subject);
+        const struct assignment *a = g >= 0 ? core_assignment(core, g) : NULL;
+
+        text_copy(p.code, sizeof(p.code),
+                  g >= 0                            ? "group-failed"
+                  : strcmp(kind, "lease-lost") == 0 ? kind
+                                                    : "node-offline");
+        text_format(p.object, sizeof(p.object), "%s %s", g >= 0 ? "group" : "node", subject);
+        text_copy(g >= 0 ? p.group : p.node, PROBLEM_NAME_SIZE, subject);
+        if (g >= 0 && a && a->owner == core->self)
+                p.severity = SEVERITY_SERVICE_DOWN;
+        else if (g >= 0)
+                text_copy(p.node, sizeof(p.node), core->config->node[core->self].name);
+        return p;
+}
+
+/* A node that fails counts even if it is back before its problem is confirmed. */
+static void begin_for_unreachable_nodes(struct monitoring *mon)
+{
+        for (uint8_t node = 0; node < mon->core->config->node_count; node++) {
+                const char *name = mon->core->config->node[node].name;
+                struct state_reason reason;
+
+                if (!name[0] ||
+                    cluster_node_status(mon->core->cluster, node, instant_now(), &reason) != NODE_OFFLINE ||
+                    reason.code != CODE_NODE_UNREACHABLE)
+                        continue;
+                struct problem p = identify_event(mon->core, "node-down", name);
+                text_format(p.cause, sizeof(p.cause), "%s is offline: no heartbeats arrive from it", name);
+                text_copy(p.remedy, sizeof(p.remedy), "check its power, its network and havend");
+                begin_from_problem(mon, &p);
+        }
+}
+
+/* The record of the announcer is the leader's incarnation. A leader of an older release does not write it. */
+static void format_announcer(const struct core *core, uint8_t node, char text[static 80])
+{
+        struct incarnation now = cluster_incarnation(core->cluster, node);
+
+        text_format(text, 80, "%s %llu.%u", core->config->node[node].name, (unsigned long long)now.boot,
+                    (unsigned)now.core);
+}
+
+static bool leader_ignores_incidents(const struct monitoring *mon)
+{
+        const struct alert_record *r =
+                alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_ANNOUNCER, ""));
+        uint8_t leader = cluster_leader(mon->core->cluster);
+        char text[80];
+
+        if (leader == NODE_NONE || leader == mon->core->self ||
+            !instant_reached(instant_now(), mon->announcer_due))
+                return false;
+        format_announcer(mon->core, leader, text);
+        return !r || r->size != strlen(text) || memcmp(r->bytes, text, r->size) != 0;
+}
+
+/* Returns whether the alert only repeats that a group is being retried. Of a series of retries, a node reports
+ * the first failure and the recovery. */
+static bool is_repeated_retry_alert(struct core *core, unsigned on, const char *subject)
+{
+        int group = config_find_group(core->config, subject);
+
+        if (group < 0 || !(on & (ALERT_DOWN | ALERT_UP | ALERT_MOVED)) ||
+            !cluster_is_retrying_group(core->cluster, (uint8_t)group))
+                return false;
+        bool repeated = core->started[group].retry_alerted;
+        core->started[group].retry_alerted |= on == ALERT_DOWN;
+        return repeated;
+}
+
+void core_update_retry_alerts(struct core *core, int group)
+{
+        if (!core->started[group].retry_alerted || cluster_is_retrying_group(core->cluster, (uint8_t)group))
+                return;
+        core->started[group].retry_alerted = false;
+        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self, instant_now()) ==
+            GROUP_STARTED)
+                core_raise_alert(core, ALERT_UP, cluster_log_event_type_name(EVENT_GROUP_STARTED),
+                                 core->config->group[group].name, "has recovered after repeated failures");
+}
+
+void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum reason_code code,
+                         const char *subject, const char *text)
+{
+        struct monitoring *mon = core->monitoring;
+
+        if (!mon || core->config->alert_count == 0 || is_repeated_retry_alert(core, on, subject))
+                return;
+        if (leader_ignores_incidents(mon)) {
+                alert_queue_notify_subscribers(mon->alert_queue, on, kind, subject, text, NULL);
+                return;
+        }
+        struct problem identity = identify_event(core, kind, subject);
+        struct notification n = {.event = on, .since_us = identity.since_us};
+        text_copy(n.kind, sizeof(n.kind), kind);
+        text_copy(n.subject, sizeof(n.subject), subject);
+        text_copy(n.text, sizeof(n.text), text);
+        text_format(n.summary, sizeof(n.summary), "%s%s%.*s", subject, subject[0] ? ": " : "",
+                    (int)strcspn(text, ";"), text);
+        notify_event(mon, &identity, n);
+        /* The other failures of a node last long enough to be problems. */
+        if (code == CODE_FAILOVER || code == CODE_NODE_UNREACHABLE)
+                begin_for_unreachable_nodes(mon);
+        else if (on == ALERT_DOWN &&
+                 (identity.group[0] ? code != CODE_MARKED_FAILED : code == CODE_LEASE_EXPIRED))
+                begin(mon, &identity, &n, kind);
+}
+
+void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
+{
+        monitoring_on_event(core, on, kind, CODE_NONE, subject, text);
+}
+
+/* --- Causes and consequences --- */
+
+/* Returns the node that the problem is about, also if that node is a real server, or -1. */
+static int find_affected_node(const struct config *c, const struct problem *p)
+{
+        for (int node = 0; node < (int)c->node_count; node++)
+                for (size_t k = 0; k < c->node[node].address_count; k++)
+                        if (is_real_server(p, &c->node[node].address[k], 0))
+                                return node;
+        return p->node[0] ? config_find_node(c, p->node) : -1;
+}
+
+/* Returns whether an operator's standby, detach or maintenance explains the problem. */
+static bool is_planned(const struct core *core, const struct problem *p)
+{
+        const struct member *member = cluster_document(core->cluster)->member;
+        int node = find_affected_node(core->config, p), group = config_find_group(core->config, p->group);
+        const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
+
+        if (a && a->maintenance.on && !a->maintenance.resource)
+                return true;
+        for (size_t k = 0; k < core->config->node_count; k++)
+                if (member[k].standby && strcmp(p->code, "no-failover") == 0)
+                        return true;
+        return node >= 0 && (member[node].standby || member[node].detached) &&
+               p->severity < SEVERITY_SERVICE_DOWN &&
+               (!p->node[0] || wall_now().us - p->since_us < PLANNED_WORK_MAX.us);
+}
+
+/* Returns whether `p` is a symptom of the failure `cause` of a node or its network. */
+static bool is_symptom(const struct monitoring *mon, const struct problem *p, const struct problem *cause)
+{
+        int node = find_affected_node(mon->core->config, p);
+        bool same_node = node >= 0 && strcmp(mon->core->config->node[node].name, cause->node) == 0;
+
+        if (cause == p || !cause->confirmed || !text_has_word(NODE_FAILURES, cause->code) ||
+            p->since_us < cause->since_us - CONSEQUENCE_BEFORE.us ||
+            p->since_us > cause->since_us + CONSEQUENCE_AFTER.us)
+                return false;
+        /* Of two such failures, the one that was announced or is listed first is the cause. */
+        if (text_has_word(NODE_FAILURES, p->code) && cause > p && !load(mon, cause).announced)
+                return false;
+        if (strcmp(p->code, "real-server-down") == 0)
+                return same_node;
+        return same_node || node < 0 || !cause->node[0] ? !text_starts_with(p->code, "failure-")
+                                                        : p->severity == SEVERITY_WARNING;
+}
+
+/* `p` is an item of the list of problems. An offline node and an outage are never mere consequences. */
+static bool has_cause(const struct monitoring *mon, const struct problem *p)
+{
+        const struct problem_list *list = core_problems_get_list(mon->core);
+
+        if (strcmp(p->code, "node-offline") == 0)
+                return false;
+        if (p->severity == SEVERITY_SERVICE_DOWN)
+                return p->caused_by && strcmp(list->item[p->caused_by - 1].code, p->code) == 0 &&
+                       !text_has_word(GROUP_FAILURES, p->code);
+        for (size_t k = 0; k < list->count; k++)
+                if (is_symptom(mon, p, &list->item[k]))
+                        return true;
+        return p->caused_by;
+}
+
+/* --- Notifications --- */
+
+/* Returns the node that has started the group since this time, or NODE_NONE. */
+static uint8_t find_new_owner(const struct core *core, int group, int64_t since_us)
+{
+        const struct assignment *a = core_assignment(core, group);
+
+        return a && a->owner != NODE_NONE &&
+                               core_group_start_time(core, group, a->owner, a->epoch) >=
+                                       since_us - CLOCK_SLACK.us
+                       ? a->owner
+                       : NODE_NONE;
+}
+
+enum impact { IMPACT_NONE, IMPACT_RUNS, IMPACT_MOVED, IMPACT_DOWN };
+
+static enum impact get_impact(const struct core *core, int group, int64_t since_us)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+        bool runs = monitoring_is_group_running(core, group);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                if (p->severity == SEVERITY_SERVICE_DOWN && (p->confirmed || !runs) &&
+                    strcmp(p->group, core->config->group[group].name) == 0)
+                        return IMPACT_DOWN;
+        return !runs                                                ? IMPACT_NONE
+               : find_new_owner(core, group, since_us) != NODE_NONE ? IMPACT_MOVED
+                                                                    : IMPACT_RUNS;
+}
+
+void monitoring_describe_impact(void *user, const struct notification *lead, char *text, size_t size)
+{
+        const struct core *core = ((const struct monitoring *)user)->core;
+        enum impact worst = IMPACT_NONE;
+        int group = -1, count = 0;
+
+        if (!core->problems || !cluster_has_lease(core->cluster, instant_now())) {
+                text_format(text, size, "no group runs on %s", core->config->node[core->self].name);
+                return;
+        }
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                enum impact impact = get_impact(core, g, lead->since_us);
+                if (impact > worst ||
+                    (impact == worst && strcmp(core->config->group[g].name, lead->subject) == 0))
+                        group = g;
+                count = impact > worst ? 1 : count + (impact == worst);
+                worst = impact > worst ? impact : worst;
+        }
+        if (worst == IMPACT_NONE)
+                return;
+        const struct assignment *a = core_assignment(core, group);
+        const char *name = core->config->group[group].name;
+        size_t n;
+        if (worst == IMPACT_DOWN)
+                n = text_format(text, size, "%s is not serving clients", name);
+        else if (!a || a->owner == NODE_NONE || (worst == IMPACT_RUNS && count > 1))
+                n = text_format(text, size, "clients are served");
+        else
+                n = text_format(text, size, "%s %s on %s", name, worst == IMPACT_MOVED ? "now runs" : "runs",
+                                core->config->node[a->owner].name);
+        if (worst != IMPACT_RUNS && count > 1)
+                text_format(text + n, size - n, " (and %d more)", count - 1);
+}
+
+/* Returns the notification of this type about the incident. */
+static struct notification compose(const struct monitoring *mon, const struct cluster_incident *i,
+                                   unsigned type)
+{
+        const struct problem *p = &i->problem;
+        const struct watch_suppression *ack = find_suppression(mon, p, true);
+        struct notification n = monitoring_describe_problem(p, type);
+        char lasted[SPAN_TEXT_SIZE];
+
+        n.incident = incident_key(p);
+        if (type == ALERT_UP)
+                text_copy(n.kind, sizeof(n.kind),
+                          strcmp(i->kind, "group-broken") == 0 ? "group-restarted"
+                          : strcmp(i->kind, "check-down") == 0 ? "check-up"
+                                                               : get_type(p)->recovery_kind);
+        if (type & (ALERT_UP | ALERT_RESOLVED))
+                return n;
+        text_copy(n.kind, sizeof(n.kind), type == ALERT_PROBLEM ? "problem" : i->kind);
+        text_copy(n.summary, sizeof(n.summary), i->summary);
+        if (type == ALERT_FAILING)
+                text_format(n.text, sizeof(n.text), "for %s: %s",
+                            duration_format(span_us(wall_now().us - p->since_us), lasted), p->cause);
+        else if (type == ALERT_FLAPPING)
+                text_format(n.text, sizeof(n.text),
+                            "flapping; no further alerts until the state is stable; last result: %s",
+                            p->cause);
+        else if (type == ALERT_ACKNOWLEDGED && ack)
+                text_format(n.text, sizeof(n.text), "by %s%s%s", ack->who, ack->text[0] ? ": " : "",
+                            ack->text);
+        else
+                text_copy(n.text, sizeof(n.text), p->cause);
+        return n;
+}
+
+/* Queues a notification with an ID that is the same on every node. */
+static void send_notification(struct monitoring *mon, const struct cluster_incident *i, int alert,
+                              unsigned type)
+{
+        const struct config_alert *a = &mon->core->config->alert[alert];
+        char id[128];
+
+        text_format(id, sizeof(id), "%s %u %llx %lld %lld.%u", a->name, type,
+                    (unsigned long long)incident_key(&i->problem), (long long)i->problem.since_us,
+                    (long long)i->state.transition_at[0].us, i->state.notify_state[alert].reminder_count);
+        if (type & a->on || (type && a->on == ALERT_DEFAULT_EVENTS))
+                alert_queue_put(mon->alert_queue, alert, compose(mon, i, type), id);
+}
+
+/* Reports the moves that an incident has caused to an alert with the default events, each once. */
+static void send_moves(struct monitoring *mon, const struct cluster_incident *i, int alert)
+{
+        const struct config *c = mon->core->config;
+        char id[128];
+
+        for (int g = 0; g < (int)c->group_count && i->problem.severity > SEVERITY_WARNING; g++) {
+                uint8_t owner = find_new_owner(mon->core, g, i->problem.since_us);
+                struct notification n = {
+                        .event = ALERT_MOVED, .kind = "group-moved", .since_us = i->problem.since_us};
+
+                if (owner == NODE_NONE || !alert_matches_subject(&c->alert[alert], c->group[g].name))
+                        continue;
+                struct epoch epoch = core_assignment(mon->core, g)->epoch;
+                text_format(id, sizeof(id), "%s moved %s %u.%u", c->alert[alert].name, c->group[g].name,
+                            epoch.term, epoch.n);
+                text_copy(n.subject, sizeof(n.subject), c->group[g].name);
+                text_copy(n.summary, sizeof(n.summary), i->summary);
+                text_format(n.text, sizeof(n.text), "assigned to %s: %s", c->node[owner].name, i->summary);
+                alert_queue_put(mon->alert_queue, alert, n, id);
+        }
+}
+
+/* Sends the notifications that are due to one alert. */
+static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int alert)
+{
+        const struct config_alert *a = &mon->core->config->alert[alert];
+        const struct problem *p = &i->problem;
+        unsigned failure = get_type(p)->failure & a->on ? get_type(p)->failure : ALERT_PROBLEM;
+        bool muted = i->state.flapping && a->on & ALERT_FLAPPING, follows = follows_incidents(a);
+        struct incident_status s = {.now = wall_now(),
+                                    .since = {p->since_us},
+                                    .failure = i->failing ? failure : 0,
+                                    .acknowledged = find_suppression(mon, p, true)};
+        struct incident_notify_state *state = &i->state.notify_state[alert];
+        instant failed_at = i->state.transition_at[0];
+
+        if (!alert_matches_subject(a, monitoring_problem_subject(p)) ||
+            !(failure & a->on || a->on == ALERT_DEFAULT_EVENTS))
+                return;
+        unsigned due = incident_next_notification(&i->state, mon->core->config, alert, &s);
+        if (due == ALERT_UP) {
+                bool recovered = failure == ALERT_DOWN && monitoring_has_recovered(mon->core, p);
+                if (follows || muted)
+                        send_notification(mon, i, alert, recovered ? ALERT_UP : ALERT_RESOLVED);
+        } else if (due != failure || follows || i->withheld) {
+                send_notification(mon, i, alert, due);
+        }
+        if (!due && i->failing && (follows || muted) && state->notified && !s.acknowledged &&
+            instant_before(state->notified_at, failed_at) &&
+            instant_reached(s.now, instant_add(failed_at, LASTING_FAILURE))) {
+                state->notified_at = s.now;
+                send_notification(mon, i, alert, failure);
+        }
+}
+
+/* Sends the first notifications of a failure, and those that have become due since. */
+static void announce(struct monitoring *mon, struct cluster_incident *i)
+{
+        bool is_first = !i->announced;
+
+        if (find_suppression(mon, &i->problem, false)) {
+                i->withheld = true;
+                return;
+        }
+        i->announced = true;
+        i->consequence = false;
+        i->state.flapping |= is_first && i->state.transition_count > 1;
+        for (int k = 0; k < (int)mon->core->config->alert_count; k++) {
+                const struct config_alert *a = &mon->core->config->alert[k];
+
+                notify_alert(mon, i, k);
+                if (is_first && i->state.flapping && i->state.notify_state[k].notified)
+                        send_notification(mon, i, k, ALERT_FLAPPING);
+                if (is_first && a->on == ALERT_DEFAULT_EVENTS && a->unacknowledged.us == 0)
+                        send_moves(mon, i, k);
+        }
+}
+
+/* --- The periodic update --- */
+
+/* Returns how long a flapping object must stay up: twice the longest recent time between two failures. */
+static span get_stable_time(const struct incident *state)
+{
+        span longest = SPAN_ZERO;
+
+        for (int k = 1; k < state->transition_count; k++)
+                longest =
+                        span_max(longest, span_between(state->transition_at[k], state->transition_at[k - 1]));
+        return span_min(span_multiply(longest, 2), FLAP_WINDOW);
+}
+
+/* The list of problems as the incidents see it. */
+struct survey {
+        const struct problem_list *list;
+        uint64_t *key; /* The incident of each problem. */
+        bool leads;    /* A node without a leader sees too little of the cluster to observe a recovery. */
+};
+
+/* Returns the most important problem of the incident, or NULL. */
+static const struct problem *find_problem(const struct survey *s, uint64_t key)
+{
+        for (size_t k = 0; k < s->list->count; k++)
+                if (s->key[k] == key)
+                        return &s->list->item[k];
+        return NULL;
+}
+
+/* Updates the delay of a failing incident. Returns whether the recovery has been observed. */
+static bool observe(struct monitoring *mon, const struct survey *s, struct cluster_incident *i,
+                    const struct problem *p)
+{
+        instant now = wall_now();
+        span delay = p || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
+
+        if (!i->announced && (is_planned(mon->core, &i->problem) || (p && has_cause(mon, p)))) {
+                i->consequence = true;
+                i->wait_until.us = 0;
+        } else if (i->consequence) {
+                i->wait_until = i->wait_until.us ? i->wait_until : instant_add(now, CONSEQUENCE_GRACE);
+        } else if (delay.us == SPAN_FOREVER.us) {
+                i->wait_until.us = 0;
+        } else if (!i->wait_until.us) {
+                i->wait_until = instant_add(now, delay);
+        }
+        return i->consequence ? !p && s->leads : i->wait_until.us && instant_reached(now, i->wait_until);
+}
+
+static void update_incident(struct monitoring *mon, const struct survey *s, struct cluster_incident *i,
+                            bool settled)
+{
+        instant now = wall_now();
+        const struct problem *p = find_problem(s, incident_key(&i->problem));
+        bool recovered = i->failing && observe(mon, s, i, p);
+        bool is_ripe = i->consequence
+                               ? !recovered && i->wait_until.us && instant_reached(now, i->wait_until)
+                               : settled || i->announced ||
+                                         span_between(i->state.transition_at[0], now).us > SETTLE_MAX.us;
+
+        /* A reminder is sent only while the failure is seen. */
+        if (i->failing && is_ripe && (!i->announced || !i->wait_until.us))
+                announce(mon, i);
+        if (recovered && (is_ripe || i->consequence)) {
+                i->failing = false;
+                i->wait_until = instant_add(now, i->state.flapping ? get_stable_time(&i->state) : SPAN_ZERO);
+                if (!i->announced)
+                        i->state.transition_count = 0;
+        }
+        if (!i->failing && s->leads && i->wait_until.us && instant_reached(now, i->wait_until)) {
+                for (int k = 0; k < (int)mon->core->config->alert_count; k++)
+                        notify_alert(mon, i, k);
+                i->state.flapping = false;
+                i->wait_until.us = 0;
+                monitoring_schedule_notifications(mon); /* Ends the acknowledgments. */
+        }
+        if (i->failing || i->wait_until.us || incident_count_transitions(&i->state, now, FLAP_WINDOW) > 0)
+                store(mon, i);
+        else
+                monitoring_erase_record(mon, incident_key(&i->problem));
+}
+
+/* Returns whether the outcome of the new incidents is known. Until then, one message could not describe it. */
+static bool has_settled(const struct monitoring *mon, const struct survey *s)
+{
+        const struct alert_record *r;
+        struct cluster_incident i;
+
+        for (const struct problem *p = s->list->item; p < s->list->item + s->list->count; p++)
+                if (!p->confirmed && (p->severity == SEVERITY_SERVICE_DOWN ||
+                                      text_has_word("node-offline interface-down", p->code)))
+                        return false;
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_INCIDENT};
+             s->leads && (r = alert_state_next(&at));)
+                if (decode(mon, r, &i) && i.failing && !i.announced && !i.consequence && !i.withheld &&
+                    (find_problem(s, r->key)
+                             ? span_between(i.state.transition_at[0], wall_now()).us < CLOCK_SLACK.us
+                             : !i.wait_until.us || instant_before(wall_now(), i.wait_until)))
+                        return false;
+        return true;
+}
+
+/* Begins an incident for each confirmed problem. If several belong to one incident, the first describes it. */
+static void survey_problems(struct monitoring *mon, struct survey *s)
+{
+        for (size_t k = 0; k < s->list->count; k++) {
+                struct problem identity = identify(mon->core, s->list->item[k]);
+                s->key[k] = incident_key(&identity);
+                if (is_incident(&s->list->item[k]) && find_problem(s, s->key[k]) == &s->list->item[k])
+                        begin_from_problem(mon, &s->list->item[k]);
+        }
+}
+
+void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role role)
+{
+        struct survey s = {.list = core_problems_get_list(mon->core), .leads = role == ALERT_QUEUE_LEADER};
+        const struct alert_record *r;
+        struct cluster_incident i;
+        char announcer[80];
+
+        if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self) {
+                format_announcer(mon->core, (uint8_t)mon->core->self, announcer);
+                monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, ""),
+                                      ALERT_RECORD_ANNOUNCER, announcer, strlen(announcer));
+        }
+        s.key = role == ALERT_QUEUE_STANDBY ? NULL : calloc(s.list->count + 1, sizeof(*s.key));
+        if (!s.key) {
+                alert_queue_hold(mon->alert_queue, false);
+                return;
+        }
+        survey_problems(mon, &s);
+        bool settled = has_settled(mon, &s);
+        alert_queue_hold(mon->alert_queue, true); /* No message leaves before all its parts are queued. */
+        for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_INCIDENT}; (r = alert_state_next(&at));)
+                if (decode(mon, r, &i))
+                        update_incident(mon, &s, &i, settled);
+        alert_queue_hold(mon->alert_queue, !settled);
+        free(s.key);
+}
