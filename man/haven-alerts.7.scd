@@ -120,7 +120,7 @@ If it fails, *haven health* lists the problem *alert-not-ready*. The test verifi
   detected. For http through a *proxy*, only the connection to the proxy is tested.
 - *journal*: the journal or syslog is listening.
 
-Undelivered notifications are retried as soon as this test succeeds again, and at each reload.
+Undelivered notifications are retried as soon as this test succeeds again, and at each reload. *haven test-alert* sends a real notification.
 
 # JSON
 
@@ -137,6 +137,20 @@ A webhook with *style* = haven receives this object:
 - _node_ is the node that observed the event, and _time_ is the time of the event, in UTC.
 
 An HTTP status from 200 to 299 confirms the delivery.
+
+# TEMPLATES
+
+A webhook with *body* sends one request for each notification. The summary replaces the *moved* notifications of an incident. haven fills in
+these placeholders:
+
+- *{{summary}}*: the subject line.
+- *{{alert}}*, *{{event}}*, *{{subject}}*, *{{text}}*, *{{node}}*, *{{time}}*, *{{cluster}}* and *{{id}}*: as in *JSON*.
+- *{{incident}}*: a key that is the same for a failure and its recovery.
+- *{{action}}*: *trigger*, *acknowledge* or *resolve*.
+- *{{severity}}*: *critical* for an outage, *error* for lost redundancy, *info* for a recovery, and otherwise *warning*.
+
+The values are escaped for JSON strings. With another Content-Type in *header*, they are escaped for a form
+(application/x-www-form-urlencoded), for XML or HTML, or else not at all. See *EXAMPLES*.
 
 # SETTINGS
 
@@ -289,6 +303,9 @@ Sends notifications as JSON in an HTTP POST request; see *JSON*.
 	Payload format: haven's own (see *JSON*), or a text message for the named chat service. *teams* sends a card to a Microsoft Teams
 	Workflows webhook. Default: haven.
 
+*body* = _LIST_
+	Template for the request, one value per line; see *TEMPLATES*. Cannot be combined with *style*. Default: none.
+
 *header* = _LIST_
 	Additional request headers, such as "X-Team: ops". Default: none.
 
@@ -324,6 +341,31 @@ _health-checks.md_ has examples of watches. These alerts send reminders, and esc
 ```
 alert mail { to = ops@example.org  server = smtp://mail.example.org  every = 4h }
 alert mail { name = boss  to = boss@example.org  unacknowledged = 30m }
+```
+
+These webhooks use the Events API v2 of PagerDuty, the Bot API of Telegram, and ntfy. They are tested against imitations of those APIs.
+Replace the words in capitals, and run *haven test-alert*. In PagerDuty, resolve the test's incident yourself.
+
+```
+alert webhook {
+    name = pagerduty
+    url  = https://events.pagerduty.com/v2/enqueue
+    body = {'{"routing_key": "KEY", "event_action": "{{action}}",',
+            ' "dedup_key": "{{incident}}", "payload": {',
+            '   "summary": "{{summary}}", "source": "{{cluster}}",',
+            '   "severity": "{{severity}}", "timestamp": "{{time}}",',
+            '   "custom_details": {"text": "{{text}}"} } }'}
+}
+alert webhook {
+    name = telegram
+    url  = https://api.telegram.org/botTOKEN/sendMessage
+    body = '{"chat_id": "CHAT", "text": "{{summary}}\\n{{text}}"}'
+}
+alert webhook {
+    name = ntfy
+    url  = https://ntfy.sh/
+    body = '{"topic": "TOPIC", "title": "{{summary}}", "message": "{{text}}"}'
+}
 ```
 
 # SEE ALSO

@@ -98,7 +98,7 @@ the groups might still be stopping or starting. If the requested state was alrea
 :  about, [text, who]
 |  silence
 :  about, for, [text, who]
-|  enable
+|  enable, test-alert
 :  about, [who]
 |  drain, undrain
 :  server, [who]

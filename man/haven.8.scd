@@ -118,6 +118,10 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 *enable* _WHAT_
 	Cancels a *disable*, *silence* or *ack* with exactly the same _WHAT_.
 
+*test-alert* [_ALERT_]
+	Sends a test notification from this node through each alert, or through _ALERT_, and prints the result. The notification has the type
+	*problem* and the event kind *test*, and ignores *on*, *for* and *most*. Exits with 1 if a delivery fails; it is not retried.
+
 # APPLICATIONS AND LOCKS
 
 *active* _GROUP_

@@ -61,6 +61,7 @@ static const struct {
         [REQUEST_SILENCE] = {"silence", PARAM_ABOUT | PARAM_FOR, PARAM_TEXT | PARAM_WHO},
         [REQUEST_DISABLE] = {"disable", PARAM_ABOUT, PARAM_TEXT | PARAM_WHO},
         [REQUEST_ENABLE] = {"enable", PARAM_ABOUT, PARAM_WHO},
+        [REQUEST_TEST_ALERT] = {"test-alert", PARAM_ABOUT, PARAM_WHO},
         [REQUEST_CHECKS] = {"checks", 0, 0},
         [REQUEST_LVS] = {"lvs", 0, 0},
         [REQUEST_DRAIN] = {"drain", PARAM_SERVER, PARAM_WHO},

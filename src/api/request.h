@@ -48,6 +48,7 @@ enum request_type {
         REQUEST_DATABASE, /* Read-only if `operation` is "status". */
         REQUEST_ADMIN,    /* Sent by haven-admin. */
         REQUEST_DETACH,
+        REQUEST_TEST_ALERT, /* `about` holds the name of an alert. */
 };
 
 struct request {

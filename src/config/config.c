@@ -317,6 +317,7 @@ void config_free(struct config *c)
                 argv_free(c->alert[i].subjects);
                 argv_free(c->alert[i].to);
                 argv_free(c->alert[i].header);
+                argv_free(c->alert[i].body);
         }
         argv_free(c->arbiter.endpoint);
         argv_free(c->web.host);

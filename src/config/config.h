@@ -271,6 +271,7 @@ struct config_alert {
         char url[512];
         enum webhook_style style;
         char **header;
+        char **body;     /* The lines of a template for the request, or NULL. */
         char proxy[256]; /* May be empty. */
         /* For mail and webhook. */
         char secret_file[256]; /* File with the password or bearer token; may be empty. */

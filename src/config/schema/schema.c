@@ -1,6 +1,7 @@
 /* The main table of configuration settings, and the functions that look up rows in it, in group.c, in
  * check.c and in the descriptors of the resource types. */
 #include "config/schema/schema.h"
+#include "config/value/template.h"
 
 #include "base/parse.h"
 #include "base/text.h"
@@ -398,6 +399,8 @@ static const struct config_setting later_words[] = {
         {"alert webhook", "style", &value_type_choice, .choices = webhook_styles,
          .offset = ALERT_OFFSET(style), .default_value = "haven", .help = "format of the JSON payload",
          .original_default = ""},
+        {"alert webhook", "body", &value_type_template, .is_list = true, .offset = ALERT_OFFSET(body),
+         .max = 1024, .help = "template for the body of the request, one value per line"},
         {"alert webhook", "header", &value_type_headers, .is_list = true, .offset = ALERT_OFFSET(header),
          .max = 64, .help = "additional HTTP headers"},
         {"alert webhook", "proxy", &value_type_url, .offset = ALERT_OFFSET(proxy), .max = 256,

@@ -182,6 +182,10 @@ static void validate_alert(struct config_tree *t, const struct config *c, size_t
                 config_error(t, a->place,
                              "alert %s: the bearer token would be sent unencrypted; use an https:// URL",
                              a->name);
+        if (a->body && a->style != WEBHOOK_HAVEN)
+                config_error(t, a->place,
+                             "alert %s: both 'body' and 'style' define the request; remove one of them",
+                             a->name);
         reject_duplicate_command(t, c, i);
 }
 

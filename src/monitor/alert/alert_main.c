@@ -197,20 +197,24 @@ static bool is_permanent_http_error(long status)
 
 static int call_webhook(struct alert_message *m)
 {
-        struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
+        struct curl_slist *headers = NULL;
         char *body = json_dumps(json_object_get(m->json, "message"), JSON_COMPACT);
         char bearer[SECRET_MAX + 64], origin[URL_ORIGIN_SIZE];
         struct webhook_response answer = {0};
         const json_t *header;
         size_t i;
         long status = 0;
+        bool has_type = false;
 
         json_array_foreach(json_object_get(m->json, "header"), i, header)
         {
+                has_type |= strncasecmp(json_string_value(header), "Content-Type:", 13) == 0;
                 /* Ignore a configured Content-Length header, because it would truncate the message. */
                 if (strncasecmp(json_string_value(header), "Content-Length:", 15) != 0)
                         headers = curl_slist_append(headers, json_string_value(header));
         }
+        if (!has_type)
+                headers = curl_slist_append(headers, "Content-Type: application/json");
         if (m->secret[0]) {
                 snprintf(bearer, sizeof(bearer), "Authorization: Bearer %s", m->secret);
                 headers = curl_slist_append(headers, bearer);
@@ -220,7 +224,8 @@ static int call_webhook(struct alert_message *m)
                 curl_easy_setopt(m->curl, CURLOPT_PROXY, alert_get_string(m, "proxy"));
         curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(m->curl, CURLOPT_HTTPHEADER, headers);
-        curl_easy_setopt(m->curl, CURLOPT_POSTFIELDS, body);
+        curl_easy_setopt(m->curl, CURLOPT_POSTFIELDS,
+                         json_object_get(m->json, "request") ? alert_get_string(m, "request") : body);
         curl_easy_setopt(m->curl, CURLOPT_WRITEFUNCTION, on_response_data);
         curl_easy_setopt(m->curl, CURLOPT_WRITEDATA, &answer);
         curl_easy_setopt(m->curl, CURLOPT_USERAGENT, "haven");

@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_history.h"
-#include "monitor/alert/notification.h"
+#include "monitor/alert/pending_order.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -18,16 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
-
-/* The order in which the alert queue delivers and drops notifications. */
-
-/* The sort key of a pending notification. */
-struct alert_pending {
-        uint64_t key;
-        int64_t wall_us;
-        bool informational;
-        uint32_t subject_id; /* text_hash() of the subject. */
-};
 
 /* The delivery state of one alert, or of one mail recipient that is retried separately from the others. The
  * state is looked up by the alert's name, so that it survives a reload. */
@@ -76,62 +66,6 @@ struct alert_queue {
         uint32_t counter;
         int64_t newest_us; /* Timestamp of the latest notification created on this node. */
 };
-
-/* Returns true if `n` should be dropped before `than` when the queue is full. */
-static bool notification_has_lower_priority(const struct notification *n, const struct notification *than)
-{
-        bool alone = n->recipient[0] != '\0', other_alone = than->recipient[0] != '\0';
-
-        if (alone != other_alone)
-                return alone;
-        if (notification_is_informational(n) != notification_is_informational(than))
-                return notification_is_informational(n);
-        return n->wall_us < than->wall_us;
-}
-
-static struct alert_pending alert_pending_from_notification(uint64_t key, const struct notification *n)
-{
-        return (struct alert_pending){.key = key,
-                                      .wall_us = n->wall_us,
-                                      .informational = notification_is_informational(n),
-                                      .subject_id = text_hash(n->subject)};
-}
-
-static int alert_pending_compare(const void *a, const void *b)
-{
-        const struct alert_pending *x = a, *y = b;
-
-        if (x->informational != y->informational)
-                return x->informational ? 1 : -1;
-        if (x->wall_us != y->wall_us)
-                return x->wall_us < y->wall_us ? -1 : 1;
-        return x->key < y->key ? -1 : x->key > y->key;
-}
-
-/* Sorts `list` into delivery order: failures come before informational notifications, and within each class
- * the oldest comes first. There is one exception. An informational notification is treated as a failure if
- * the list has a later failure of the same subject. Otherwise an old "up" would be delivered after the newer
- * "down", and the last message would show the wrong state. */
-static void alert_pending_sort(struct alert_pending *list, size_t count)
-{
-        for (size_t i = 0; i < count; i++)
-                for (size_t k = 0; k < count && list[i].informational; k++)
-                        if (!list[k].informational && list[k].subject_id == list[i].subject_id &&
-                            list[k].wall_us > list[i].wall_us)
-                                list[i].informational = false;
-        qsort(list, count, sizeof(*list), alert_pending_compare);
-}
-
-/* Returns the timestamp of the oldest entry. `count` must be at least 1. */
-static int64_t alert_pending_oldest_time(const struct alert_pending *list, size_t count)
-{
-        int64_t oldest = list[0].wall_us;
-
-        for (size_t i = 1; i < count; i++)
-                if (list[i].wall_us < oldest)
-                        oldest = list[i].wall_us;
-        return oldest;
-}
 
 #define RETRY_DELAY_MAX            span_s(900)
 #define HOLD_MAX                   span_s(35)
@@ -671,7 +605,8 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
                         due, instant_add(now, alert_queue_rate_limit_delay(queue, a, list[0].informational)));
                 if (!instant_reached(now, due))
                         return span_max(span_between(now, due), span_ms(1));
-                size_t first = most == 1 ? select_next_notification(dest, list, waiting) : 0;
+                /* A service that tracks incidents must get a failure before its recovery. */
+                size_t first = most == 1 && !a->body ? select_next_notification(dest, list, waiting) : 0;
                 dest->count = waiting < most ? waiting : most;
                 dest->omit_text = false;
                 for (size_t i = 0; i < dest->count; i++)

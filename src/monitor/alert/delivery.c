@@ -10,6 +10,7 @@
 #include "base/redact.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
+#include "config/value/template.h"
 #include "monitor/alert/chat_format.h"
 
 #include <assert.h>
@@ -72,7 +73,7 @@ static bool delivery_supports_batching(enum alert_type kind)
 
 size_t delivery_max_batch_size(const struct config_alert *a)
 {
-        if (!delivery_supports_batching(a->type))
+        if (!delivery_supports_batching(a->type) || a->body)
                 return 1;
         return a->type == ALERT_WEBHOOK && a->style != WEBHOOK_HAVEN ? chat_max_batch_size(a->style)
                                                                      : DELIVERY_BATCH_MAX;
@@ -255,6 +256,39 @@ static json_t *build_probe_json(const struct delivery_setup *s)
         return json_pack("{s:o}", "probe", settings);
 }
 
+/* Returns the body that the alert's template defines. The caller frees it. */
+static char *expand_template(const struct delivery_setup *s, const char *summary)
+{
+        static const char *const severities[] = {"warning", "error", "critical"};
+        const struct notification *n = s->notifications;
+        bool ends = n->event & (ALERT_UP | ALERT_RESOLVED | ALERT_MOVED);
+        char when[NOTIFICATION_TIME_SIZE], incident[NAME_SIZE + 24], *text = NULL;
+        size_t size;
+        FILE *to = memory_stream_open(&text, &size);
+
+        text_format(incident, sizeof(incident), "%s-%llx", s->config->cluster,
+                    (unsigned long long)(n->incident ? n->incident : text_hash(n->subject)));
+        const char *const values[] = {
+                [TEMPLATE_SUMMARY] = summary,
+                [TEMPLATE_TEXT] = n->text,
+                [TEMPLATE_ALERT] = config_alert_event_name(n->event),
+                [TEMPLATE_EVENT] = n->kind,
+                [TEMPLATE_SUBJECT] = n->subject,
+                [TEMPLATE_CLUSTER] = s->config->cluster,
+                [TEMPLATE_NODE] = n->node,
+                [TEMPLATE_TIME] = notification_format_time(n->wall_us, when),
+                [TEMPLATE_ID] = s->id,
+                [TEMPLATE_INCIDENT] = incident,
+                [TEMPLATE_ACTION] = ends                             ? "resolve"
+                                    : n->event == ALERT_ACKNOWLEDGED ? "acknowledge"
+                                                                     : "trigger",
+                [TEMPLATE_SEVERITY] = ends ? "info" : severities[n->severity],
+        };
+        config_expand_template(s->alert, values, to);
+        fclose(to);
+        return text;
+}
+
 static json_t *build_message_json(const struct delivery_setup *s)
 {
         const struct config_alert *a = s->alert;
@@ -267,6 +301,9 @@ static json_t *build_message_json(const struct delivery_setup *s)
         alert_json_set(message, "id", s->id);
         alert_json_set(message, "subject", subject);
         alert_json_set(message, "body", body);
+        auto_free char *request = a->body ? expand_template(s, subject) : NULL;
+        if (request)
+                alert_json_set(message, "request", request);
         json_object_set_new(
                 message, "message",
                 a->type == ALERT_WEBHOOK && a->style != WEBHOOK_HAVEN

@@ -249,7 +249,7 @@ static const struct {
 } headings[] = {
         {"Everyday commands", "status health events explain move standby online clear edit apply"},
         {"Groups and nodes", "switchover stop start restart drill maintenance detach fence confirm-off"},
-        {"Monitoring and alerts", "watch checks ack silence disable enable report"},
+        {"Monitoring and alerts", "watch checks ack silence disable enable test-alert report"},
         {"Data and load balancers", "database mirror files lvs drain undrain"},
         {"Scripts", "wait active run lock unlock"},
         {"Configuration and setup", ""},

@@ -156,6 +156,7 @@ enum cli_status command_status(const struct command *command, const struct argum
 enum cli_status command_health(const struct command *command, const struct arguments *a);
 enum cli_status command_checks(const struct command *command, const struct arguments *a);
 enum cli_status command_agents(const struct command *command, const struct arguments *a);
+enum cli_status command_test_alert(const struct command *command, const struct arguments *a);
 enum cli_status command_ack(const struct command *command, const struct arguments *a);
 enum cli_status command_silence(const struct command *command, const struct arguments *a);
 enum cli_status command_lvs(const struct command *command, const struct arguments *a);

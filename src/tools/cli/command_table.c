@@ -132,9 +132,9 @@ const struct command cli_commands[] = {
          "  haven unlock nightly\n",
          command_group_action},
         {"ack", "WHAT [TEXT]", 1, 2, 0, "acknowledge a failure and stop its alerts",
-         "Stops further alerts about a failure until the service recovers. Recipients of earlier alerts\n"
-         "are notified of the acknowledgment. WHAT selects the monitored services. It has the form WATCH,\n"
-         "WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST, where WATCH is the name of a watch section.\n\n"
+         "Stops further alerts about a failure until it has ended. Recipients of earlier alerts are\n"
+         "notified of the acknowledgment. WHAT is a node, a group, a real server as @ADDRESS, the code of a\n"
+         "problem, the cluster, or watched services as WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST.\n\n"
          "  haven ack web:http@10.1.0.11 \"new disk is on its way\"\n",
          command_ack},
         {"silence", "DURATION WHAT... [TEXT]", 2, 17, 0, "suppress alerts for a limited time",
@@ -152,6 +152,11 @@ const struct command cli_commands[] = {
          "Cancels 'haven disable', 'haven silence' or 'haven ack' for WHAT.\n\n"
          "  haven enable @10.1.0.11\n",
          command_ack},
+        {"test-alert", "[ALERT]", 0, 1, 0, "send a test notification",
+         "Sends a test notification from this node through each alert, or through the named one, and\n"
+         "shows whether it was delivered.\n\n"
+         "  haven test-alert\n",
+         command_test_alert},
         {"lvs", "", 0, 0, BIT(OPTION_JSON), "show the state of the load balancers",
          "Shows each virtual service of the directors on this node, with the weights,\n"
          "connections and health checks of its real servers. Also shows where the kernel's\n"

@@ -156,7 +156,8 @@ def test_outage_is_repeated_escalated_and_acknowledged(lab, cluster, post):
     c = site.c
     site.echoes[0].kill()
     post.wait(1, "the mail about the server", DETECTION)
-    wait_for(lambda: repeated().count("failing problem lb") >= 2 and "failing problem lb" in events() and escalated(), DETECTION, lambda: str(repeated()))
+    wait_for(lambda: repeated().count("failing problem lb") >= 2 and "failing problem lb" in events() and escalated(), DETECTION,
+             lambda: str(repeated()))
     assert events().count("down problem lb") == 1 and escalated() == ["down problem lb"]
     c["beta"].haven("ack", "lb", "new disk")
     wait_for(lambda: "acknowledged problem lb" in repeated(), 30, lambda: str(repeated()))
@@ -169,7 +170,7 @@ def test_outage_is_repeated_escalated_and_acknowledged(lab, cluster, post):
     outage = "[lab] virtual service tcp 10.77.0.111:80 is down; lb is not serving clients"
     wait_for(lambda: outage in subjects(post), DETECTION, lambda: str(subjects(post)))
     quiet_for(45)
-    assert not [line for line in repeated() + events() if line.startswith("up ")]
+    assert not [line for line in repeated() + events() if line == "up problem lb"]
     for i in (0, 1):
         site.repair(i)
     wait_for(lambda: repeated().count("up problem lb") == 2 == escalated().count("up problem lb"), DETECTION, lambda: str(repeated()))

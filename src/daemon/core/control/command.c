@@ -364,6 +364,7 @@ void core_handle_command(void *user, const struct request *request, struct api_r
         case REQUEST_STANDBY:
         case REQUEST_ONLINE:
         case REQUEST_MAINTENANCE: submit_command(core, request, reply); break;
+        case REQUEST_TEST_ALERT:
         case REQUEST_ACK:
         case REQUEST_SILENCE:
         case REQUEST_DISABLE:

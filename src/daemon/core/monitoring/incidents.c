@@ -631,7 +631,7 @@ static void announce(struct monitoring *mon, struct cluster_incident *i)
                 notify_alert(mon, i, k);
                 if (is_first && i->state.flapping && i->state.notify_state[k].notified)
                         send_notification(mon, i, k, ALERT_FLAPPING);
-                if (is_first && a->on == ALERT_DEFAULT_EVENTS && a->unacknowledged.us == 0)
+                if (is_first && a->on == ALERT_DEFAULT_EVENTS && a->unacknowledged.us == 0 && !a->body)
                         send_moves(mon, i, k);
         }
 }

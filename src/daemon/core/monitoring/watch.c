@@ -547,6 +547,10 @@ void core_watch_close(struct core *core)
         if (!mon)
                 return;
         core->monitoring = NULL;
+        if (mon->test) {
+                delivery_abort(mon->test);
+                api_reply_send(mon->test_reply, -ECANCELED, "havend is stopping");
+        }
         alert_probes_free(mon->probes);
         alert_queue_free(mon->alert_queue);
         file_saver_free(mon->saver);

@@ -7,6 +7,7 @@
 #include "daemon/core/core.h"
 #include "daemon/core/file_saver.h"
 #include "monitor/alert/alert_queue.h"
+#include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_probe.h"
 #include "monitor/watch/alert_state.h"
 #include "monitor/watch/watch.h"
@@ -26,6 +27,8 @@ struct monitoring {
         struct watches *watches;
         struct alert_queue *alert_queue;
         struct alert_probes *probes; /* NULL until an alert is configured */
+        struct delivery *test;       /* `haven test-alert` in progress, or NULL */
+        struct api_reply *test_reply;
         struct file_saver *saver;
         uv_timer_t evaluation_timer; /* next evaluation of which notifications are due */
         /* fires every second, to update whether this node delivers the alerts and to announce problems */

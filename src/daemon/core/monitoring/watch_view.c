@@ -204,6 +204,10 @@ json_t *core_watch_to_json(void *user)
         json_object_set_new(alerts, "waiting", json_integer((json_int_t)queue.waiting));
         json_object_set_new(alerts, "dropped", json_integer((json_int_t)queue.dropped));
         set_json_string(alerts, "text", queue.delivery_problem);
+        json_t *names = json_array();
+        for (size_t i = 0; i < core->config->alert_count; i++)
+                json_array_append_new(names, view_json_string(core->config->alert[i].name));
+        json_object_set_new(alerts, "names", names);
         json_object_set_new(report, "others", monitoring_remote_checks_json(mon));
         json_object_set_new(report, "watched", watched);
         json_object_set_new(report, "marks", suppressions_to_json(mon, &time));
@@ -259,6 +263,53 @@ static bool are_all_failures_acknowledged(const struct monitoring *mon, instant 
         return true;
 }
 
+static void on_test_done(void *user, enum delivery_result end, const char *why, const char *left)
+{
+        struct monitoring *mon = user;
+
+        mon->test = NULL;
+        /* After a success, `why` names the mail recipients that were refused. */
+        api_reply_send(mon->test_reply, end == DELIVERY_SUCCEEDED && !why[0] ? 0 : -EIO,
+                       why[0] ? why : "delivered");
+}
+
+/* Delivers a test notification from this node. It bypasses the queue, so that the reply can have the result. */
+static void test_alert(struct monitoring *mon, const struct request *request, struct api_reply *reply)
+{
+        const struct config *c = mon->core->config;
+        struct notification n = {.event = ALERT_PROBLEM, .kind = "test", .wall_us = instant_wall_clock_us()};
+        char program[PATH_SIZE], id[24];
+        struct delivery_setup setup = {.loop = mon->core->loop,
+                                       .config = c,
+                                       .program = program,
+                                       .notifications = &n,
+                                       .count = 1,
+                                       .id = id,
+                                       .on_done = on_test_done,
+                                       .user = mon};
+
+        for (size_t i = 0; i < c->alert_count; i++)
+                if (strcmp(c->alert[i].name, request->about) == 0)
+                        setup.alert = &c->alert[i];
+        if (!setup.alert || mon->test) {
+                api_reply_send(reply, setup.alert ? -EBUSY : -ENOENT,
+                               setup.alert ? "another test is in progress; try again later"
+                                           : "there is no such alert; omit the name to test all alerts");
+                return;
+        }
+        text_copy(n.node, sizeof(n.node), c->node[mon->core->self].name);
+        text_format(n.summary, sizeof(n.summary), "test of alert %s from %s", setup.alert->name, n.node);
+        text_format(n.text, sizeof(n.text), "%s has run 'haven test-alert'; nothing has failed",
+                    request->who[0] ? request->who : "an operator");
+        text_format(id, sizeof(id), "%016llx", (unsigned long long)n.wall_us);
+        int error = path_find_program("haven-alert", program);
+        if (!error)
+                error = delivery_start(&setup, &mon->test);
+        mon->test_reply = reply;
+        if (error)
+                api_reply_send(reply, error, strerror(-error));
+}
+
 /* Returns whether `about` names the cluster, or one of its nodes, groups or real servers. */
 static bool names_cluster_object(const struct core *core, const char *about)
 {
@@ -275,6 +326,10 @@ void core_handle_monitoring_command(struct core *core, const struct request *req
         struct watch_suppression m = {.since_wall_us = time.wall_us, .until = INSTANT_NEVER};
         char text[320];
 
+        if (request->type == REQUEST_TEST_ALERT) {
+                test_alert(mon, request, reply);
+                return;
+        }
         m.type = request->type == REQUEST_ACK       ? SUPPRESSION_ACKNOWLEDGED
                  : request->type == REQUEST_SILENCE ? SUPPRESSION_SILENCED
                                                     : SUPPRESSION_DISABLED;

@@ -196,6 +196,41 @@ static enum cli_status send_alert_command(const struct arguments *a, const char 
         return CLI_OK;
 }
 
+static bool test_alert(const struct arguments *a, const char *name)
+{
+        json_auto_t *answer = NULL;
+
+        printf("alert %s: ", name);
+        fflush(stdout);
+        if (cli_request(a->socket,
+                        json_pack("{s:s, s:s, s:s}", "command", "test-alert", "about", name, "who",
+                                  cli_user_name()),
+                        CLI_COMMAND_TIMEOUT_S, &answer) != CLI_OK)
+                return false;
+        puts("delivered");
+        return true;
+}
+
+enum cli_status command_test_alert(const struct command *command, const struct arguments *a)
+{
+        json_auto_t *answer = NULL;
+        enum cli_status r = cli_query(a->socket, "checks", &answer);
+
+        if (r != CLI_OK)
+                return r;
+        const json_t *names =
+                json_object_get(json_object_get(json_object_get(answer, "checks"), "alerts"), "names");
+        if (a->count > 0)
+                return test_alert(a, a->positional[0]) ? CLI_OK : CLI_FAILED;
+        if (json_array_size(names) == 0)
+                return cli_fail(names ? "the configuration has no alert section; see haven-alerts(7)"
+                                      : "havend is too old for this command; run 'haven restart'");
+        for (size_t i = 0; i < json_array_size(names); i++)
+                if (!test_alert(a, json_string_value(json_array_get(names, i))))
+                        r = CLI_FAILED;
+        return r;
+}
+
 enum cli_status command_ack(const struct command *command, const struct arguments *a)
 {
         return send_alert_command(a, command->name, a->positional[0], NULL,
