@@ -278,6 +278,119 @@ static void test_dependent_fails_everywhere(struct scenario_context *s)
         scenario_expect(s, world_time_without_service(s->w, 0).us == 0, "group1 has interrupted group0");
 }
 
+/* --- Groups with storage (rule 52) --- */
+
+/* Returns the node that holds group0 after it has failed everywhere. */
+static uint8_t hold_group(struct scenario_context *s)
+{
+        fail_everywhere(s, 0, span_s(10));
+        uint8_t holder = world_group_holder(s->w, 0);
+        scenario_expect(s, holder != NODE_NONE, "the storage runs nowhere");
+        world_reset_stats(s->w);
+        return holder == NODE_NONE ? ALPHA : holder;
+}
+
+static void expect_still(struct scenario_context *s, uint8_t holder, span length)
+{
+        world_reset_stats(s->w);
+        scenario_run_for(s, length);
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "the storage was started %u times",
+                        world_start_count(s->w, 0));
+        scenario_expect_holder(s, 0, holder);
+}
+
+static void test_held_group_recovers_in_place(struct scenario_context *s)
+{
+        uint8_t holder = hold_group(s);
+        char text[CLUSTER_TEXT_SIZE];
+
+        expect_still(s, holder, span_s(20));
+        enum group_state state =
+                cluster_group_state(world_node_cluster(s->w, holder), 0, (instant){0}, text, sizeof(text));
+        scenario_expect(s, state == GROUP_FAILED && strstr(text, "its storage stays on"),
+                        "unexpected status of group0: %s", text);
+        set_starts_failing(s, 0);
+        expect_served(s, 0, 1U << holder);
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "the storage was restarted");
+}
+
+static void test_held_group_survives_core_restarts(struct scenario_context *s)
+{
+        uint8_t holder = hold_group(s);
+
+        for (uint8_t node = 0; node < 3; node++) {
+                world_kill_core(s->w, node, span_ms(10));
+                expect_still(s, holder, span_s(5));
+        }
+}
+
+static void test_other_nodes_are_tried_rarely(struct scenario_context *s)
+{
+        uint8_t holder = hold_group(s), other = (uint8_t)((holder + 1 + s->seed % 2) % 3);
+
+        set_starts_failing(s, 7 & ~(1U << other));
+        expect_still(s, holder, span_s(580));
+        scenario_run_for(s, span_s(30));
+        expect_served(s, 0, 1U << other);
+}
+
+static void test_changed_node_is_tried(struct scenario_context *s)
+{
+        uint8_t holder = hold_group(s), other = (uint8_t)((holder + 1 + s->seed / 3 % 2) % 3);
+
+        if (s->seed % 3 == 0)
+                world_power_off(s->w, other);
+        else if (s->seed % 3 == 1)
+                scenario_issue_command(s, COMMAND_STANDBY, 0, other, SPAN_ZERO);
+        else
+                world_set_verification(s->w, other, VERIFICATION_FAILED);
+        scenario_run_for(s, span_s(10));
+        scenario_expect(s, world_group_holder(s->w, 0) != other, "the node was tried before its repair");
+        set_starts_failing(s, 7 & ~(1U << other));
+        if (s->seed % 3 == 0)
+                world_power_on(s->w, other);
+        else if (s->seed % 3 == 1)
+                scenario_issue_command(s, COMMAND_ONLINE, 0, other, SPAN_ZERO);
+        else
+                world_set_verification(s->w, other, VERIFICATION_PASSED);
+        expect_served(s, 0, 1U << other);
+}
+
+static void test_old_failure_does_not_hold_group(struct scenario_context *s)
+{
+        fail_over_to_last_node(s, 0);
+        scenario_run_for(s, span_s(60));
+        set_starts_failing(s, 1U << BETA);
+        world_fail_group(s->w, BETA, 0);
+        scenario_run_for(s, span_s(2));
+        scenario_expect(s, world_node_serves_group(s->w, ALPHA, 0), "alpha was not tried");
+}
+
+static void test_held_group_leaves_its_node(struct scenario_context *s)
+{
+        uint8_t holder = hold_group(s);
+
+        if (s->seed % 2)
+                world_power_off(s->w, holder);
+        else
+                scenario_issue_command(s, COMMAND_STANDBY, 0, holder, SPAN_ZERO);
+        set_starts_failing(s, 1U << holder);
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect_other_holder(s, 0, holder);
+}
+
+/* group1 must run beside group0, so the leader has no use for the nodes without a failure record. */
+static void test_held_dependent(struct scenario_context *s)
+{
+        for (uint8_t node = 0; node < 3; node++)
+                world_set_service_faults(s->w, node, (struct service_faults){.broken_groups = 1U << 1});
+        world_fail_group(s->w, world_group_holder(s->w, 1), 1);
+        scenario_run_for(s, span_s(10));
+        expect_still(s, world_group_holder(s->w, 0), span_s(20));
+        scenario_expect(s, world_start_count(s->w, 1) == 0, "group1 was started again");
+        scenario_expect_holder(s, 1, world_group_holder(s->w, 0));
+}
+
 #define RECOVERY_CONFIG(...)                                                                                 \
         {                                                                                                    \
                 .nodes = 3, .failures_persist = true, __VA_ARGS__                                            \
@@ -332,4 +445,21 @@ const struct scenario scenarios_recovery[] = {
          test_frozen_group_releases_lock},
         {"retry-dependent", "a dependent group that fails everywhere does not stop the group that it follows",
          RECOVERY_CONFIG(.constraints = CONSTRAINT_SAME_NODE), test_dependent_fails_everywhere},
+        {"hold-still", "a group with storage that has failed everywhere is retried in place",
+         RECOVERY_CONFIG(.storage = true), test_held_group_recovers_in_place},
+        {"hold-database", "a database stays the primary while its service fails everywhere",
+         RECOVERY_CONFIG(.storage = true, .replicated = 1), test_held_group_recovers_in_place},
+        {"hold-core-restarts", "a restart of haven-core does not move a held group",
+         RECOVERY_CONFIG(.storage = true), test_held_group_survives_core_restarts},
+        {"hold-ten-minutes", "a held group is tried on the other nodes after ten minutes",
+         RECOVERY_CONFIG(.storage = true, .heartbeat = {1000000}, .dead = {5000000}),
+         test_other_nodes_are_tried_rarely},
+        {"hold-changed-node", "a held group is tried on a node that may have been repaired",
+         RECOVERY_CONFIG(.storage = true), test_changed_node_is_tried},
+        {"hold-new-failure", "after a group has worked, its next failure is tried elsewhere at once",
+         RECOVERY_CONFIG(.storage = true), test_old_failure_does_not_hold_group},
+        {"hold-lost-node", "a held database leaves a node that fails or is put in standby",
+         RECOVERY_CONFIG(.storage = true, .replicated = 1), test_held_group_leaves_its_node},
+        {"hold-dependent", "a dependent group with storage is held beside the group that it follows",
+         RECOVERY_CONFIG(.storage = true, .constraints = CONSTRAINT_SAME_NODE), test_held_dependent},
         {0}};

@@ -6,6 +6,8 @@
  *     Availability   While one node has everything that a group needs, the group's outage in an episode is limited
  *                    to a failover and one attempt per node. The delay of a retry is added only if every such node
  *                    has failed before. A group whose only fault is a failing check keeps running.
+ *     Remedy         A restart that has not made a check pass is not repeated (V11). A group with storage that can
+ *                    start nowhere is tried once on each node, and then stays where it is (V12).
  *     Recovery       Every group serves within a minute after the last fault has ended. */
 #include "schedule/schedule_internal.h"
 
@@ -15,6 +17,7 @@
 
 #define TICK            span_ms(50)
 #define CHECK_FALL_TIME span_ms(400) /* until a check is down and no local restart is left */
+#define RESTARTS        3
 #define RETRY_DELAY_MAX span_s(10)
 #define QUICK_RETRIES   7 /* attempts on one node before the delay has reached RETRY_DELAY_MAX */
 #define RECOVERY_TIME   span_s(60)
@@ -25,7 +28,8 @@ static const char *const fault_names[] = {"starts", "checks", "interfaces", "pro
 
 struct check_model {
         span down_for;
-        bool has_passed, tolerated;
+        struct check_history past;
+        bool tolerated;
 };
 
 struct group_trial {
@@ -117,14 +121,23 @@ static void run_check(struct trial *t, uint8_t g, uint8_t node, bool runs)
         struct check_model *check = &t->group[g].check[node];
         bool fails = runs && t->group[g].faulty[FAULT_CHECK] >> node & 1;
 
-        check->has_passed = runs && (check->has_passed || !fails);
+        check->past.restarted &= runs;
+        check->past.passed_on_node = runs && (check->past.passed_on_node || !fails);
+        check->past.passed_since_start = runs && (check->past.passed_since_start || !fails);
         check->tolerated &= fails;
         check->down_for = fails ? span_add(check->down_for, TICK) : SPAN_ZERO;
         if (check->tolerated || check->down_for.us < CHECK_FALL_TIME.us)
                 return;
         check->down_for = SPAN_ZERO;
-        check->tolerated =
-                cluster_keeps_group_despite_check(world_node_cluster(t->s->w, node), g, check->has_passed);
+        const struct cluster *c = world_node_cluster(t->s->w, node);
+        for (int i = 0; i < RESTARTS && cluster_choose_check_remedy(c, g, check->past).restart; i++) {
+                if (i > 0)
+                        world_record_violation(t->s->w, VIOLATION_NEEDLESS_MOVE,
+                                               "a restart that has not helped is repeated");
+                check->past.restarted = true;
+                check->past.passed_since_start = false;
+        }
+        check->tolerated = cluster_choose_check_remedy(c, g, check->past).keep;
         if (!check->tolerated)
                 world_fail_group(t->s->w, node, g);
 }
@@ -166,8 +179,12 @@ static void account_outage(struct trial *t, uint8_t g)
         struct group_trial *group = &t->group[g];
         uint64_t serving = serving_nodes(t, g), capable = capable_nodes(t, g);
         uint64_t suspect = group->suspect | (g < 2 && follows_group0(t, 1) ? t->group[!g].suspect : 0);
-        uint64_t working = capable & ~group->faulty[FAULT_CHECK];
+        uint8_t holder = world_group_holder(t->s->w, g);
 
+        /* No episode lasts until a node that has failed is tried again. */
+        if (t->s->c.storage && !serving && holder != NODE_NONE && !world_is_everywhere_group(t->s->w, g))
+                capable &= ~suspect | 1ULL << holder;
+        uint64_t working = capable & ~group->faulty[FAULT_CHECK];
         if (capable && !serving) {
                 group->stopped = span_add(group->stopped, TICK);
                 group->needs_retry |= !(capable & ~suspect);
@@ -215,6 +232,10 @@ static void judge_episode(struct trial *t, uint8_t g)
         int64_t starts = world_start_count(t->s->w, g);
         int64_t starts_max = t->s->c.nodes * (QUICK_RETRIES + 1 + length.us / RETRY_DELAY_MAX.us);
 
+        /* A dependent group also moves with the other. One start may be left over from the last episode. */
+        if (t->s->c.storage && group->faulty[FAULT_START] == world_all_nodes(t->s->w) &&
+            !t->s->c.constraints && !world_is_everywhere_group(t->s->w, g))
+                starts_max = t->s->c.nodes + 1;
         if (group->unserved.us > allowed.us)
                 report(t, VIOLATION_NO_OWNER, g, "milliseconds without service although a node works",
                        span_to_ms(group->unserved), span_to_ms(allowed));

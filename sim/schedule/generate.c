@@ -143,6 +143,7 @@ struct world_config schedule_generate_world_config(const struct schedule_options
                 c.policy.keep_connections = span_s(2);
         c.failures_persist = o->recovery;
         c.remote_start = o->recovery && kind / 83 % 3 == 0;
+        c.storage = o->recovery && kind / 89 % 3 == 0;
         c.old_release = o->recovery ? 0 : c.old_release;
         c.locks = kind / 41 % 4 == 0;
         adjust_constraints(o, kind, &c);

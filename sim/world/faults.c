@@ -165,11 +165,8 @@ void world_fail_group(struct world *w, uint8_t node, uint8_t group)
 
         if (index < 0 || !m->held[group].exclusive || m->held[group].starting || m->held[group].stopping)
                 return;
-        machine_process_event(w, m,
-                              &(struct cluster_event){.type = CLUSTER_EV_FAILED,
-                                                      .group = (uint8_t)index,
-                                                      .epoch = m->held[group].epoch,
-                                                      .text = "broken"});
+        machine_report_failure(w, m, group,
+                               m->faults.start_fails > 0 || m->faults.broken_groups >> group & 1);
 }
 
 static void report_restarting(struct world *w, struct machine *m, uint8_t group, bool restarting)

@@ -387,6 +387,46 @@ static void run_lock_action(struct world *w, struct machine *m, const struct clu
         schedule_group_result(w, m, WORLD_LOCK_INDEX, took, result);
 }
 
+static bool does_start_fail(struct world *w, const struct machine *m, uint8_t g)
+{
+        return world_random_bool(w, w->config.start_fails + m->faults.start_fails) ||
+               m->faults.broken_groups >> g & 1;
+}
+
+static bool should_hold(const struct world *w, const struct machine *m, uint8_t g)
+{
+        int index = machine_group_index(w, m, g);
+
+        return w->config.storage && index >= 0 &&
+               cluster_should_hold_failed_group(m->cluster, (uint8_t)index);
+}
+
+void machine_report_failure(struct world *w, struct machine *m, uint8_t g, bool retries)
+{
+        bool held = retries && should_hold(w, m, g);
+
+        if (held) {
+                world_update_time_stats(w, w->now);
+                m->held[g].starting = m->held[g].retries = true;
+                schedule_group_result(w, m, g, span_s(2), CLUSTER_EV_STARTED);
+        }
+        machine_process_event(w, m,
+                              &(struct cluster_event){.type = CLUSTER_EV_FAILED,
+                                                      .group = g,
+                                                      .epoch = m->held[g].epoch,
+                                                      .yes = held,
+                                                      .text = "broken"});
+}
+
+bool machine_has_retry_failed(struct world *w, struct machine *m, uint8_t g)
+{
+        m->held[g].retries = m->held[g].retries && does_start_fail(w, m, g);
+        if (!m->held[g].retries)
+                return false;
+        machine_report_failure(w, m, g, true);
+        return true;
+}
+
 static void start_group(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct sim_group_state *h = &m->held[a->group];
@@ -395,9 +435,11 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         span longest = span_sub(w->config.start_max, w->config.freeze_timeout.us ? h->warm_time : SPAN_ZERO);
         span took = span_add(world_random_span(w, span_us(100), span_max(longest, span_us(100))),
                              m->faults.start_delay);
-        bool fails = world_random_bool(w, w->config.start_fails + m->faults.start_fails) ||
-                     m->faults.broken_groups >> a->group & 1;
+        bool fails = does_start_fail(w, m, a->group);
 
+        /* The storage starts, and the failure of the service above it is reported afterward. */
+        h->retries = fails && should_hold(w, m, a->group);
+        fails &= !h->retries;
         if (a->probe && w->detects_conflicts && is_held_by_other_node(w, m, a->group)) {
                 schedule_group_result(w, m, a->group, span_ms(60), CLUSTER_EV_ADDRESS_CONFLICT);
                 return;

@@ -142,7 +142,7 @@ static void on_group_result(struct world *w, struct machine *m, const struct sim
                 world_schedule_event(w, span_ms(1), *h);
                 return;
         }
-        if (!m->core_up)
+        if (!m->core_up || (h->result == CLUSTER_EV_STARTED && machine_has_retry_failed(w, m, h->group)))
                 return;
         world_update_time_stats(w, w->now);
         if (h->result == CLUSTER_EV_STARTED && held->starting && !held->stopping &&

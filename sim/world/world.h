@@ -97,7 +97,8 @@ struct world_config {
         bool everywhere;
         uint32_t initial_variant; /* initial configuration, as for world_configure_node() */
         uint64_t initial_standby; /* bit i: node i starts in standby */
-        bool migrates;         /* group0 is a guest that supports live migration; requires `exclusive_data` */
+        bool migrates; /* group0 is a guest that supports live migration; requires `exclusive_data` */
+        bool storage; /* starts fail in a service above the group's storage, so that a node may hold the group */
         bool failures_persist; /* failure records last until `haven clear` */
         uint64_t founders;     /* bit i: node i is an initial member; 0: all nodes are */
         bool collect_log;      /* collect the event log for world_drain_log() */

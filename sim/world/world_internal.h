@@ -95,6 +95,7 @@ struct sim_group_state {
         bool exclusive;
         bool everywhere; /* the group was started with the setting `everywhere` (all nodes) */
         bool starting, stopping;
+        bool retries;   /* the group's storage runs, and its service has failed to start */
         bool frozen;    /* the processes exist, but are frozen */
         bool waiting;   /* the start is waiting for a missing prerequisite */
         bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
@@ -303,6 +304,10 @@ void machine_boot_haven(struct world *w, struct machine *m);
 void machine_boot_core(struct world *w, struct machine *m, bool first);
 /* Tells the core whether the node is eligible for the group, and continues a start that was waiting for a
  * prerequisite. */
+/* Reports that the group has failed. With `retries`, its service cannot start, and the node may hold the group. */
+void machine_report_failure(struct world *w, struct machine *m, uint8_t g, bool retries);
+/* Decides whether an attempt to start the service of a held group fails, and if so reports that. */
+bool machine_has_retry_failed(struct world *w, struct machine *m, uint8_t g);
 void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g);
 void machine_kill_core(struct world *w, struct machine *m, span back_after);
 /* Returns the index of the world's group `g` in the node's settings, or -1 if the settings do not have the

@@ -135,7 +135,9 @@ enum cluster_event_type {
         CLUSTER_EV_RELEASED,
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
-        CLUSTER_EV_FAILED, /* the running group has failed and cannot be recovered on this node */
+        /* The group has failed, and no local restart is left. `yes`: this node holds the group (groups/remedy.h),
+         * so CLUSTER_EV_STARTED or another failure can follow. */
+        CLUSTER_EV_FAILED,
         /* The result of ACTION_FREEZE. If the event's `yes` is false, the group cannot be frozen, or can no
          * longer be resumed. */
         CLUSTER_EV_FROZEN,
@@ -487,6 +489,21 @@ bool cluster_is_retrying_group(const struct cluster *c, uint8_t group);
  * is left, because moving the group cannot help. `has_passed`: the check has passed since this node took the
  * group over, so earlier failures on other nodes had another cause. */
 bool cluster_keeps_group_despite_check(const struct cluster *c, uint8_t group, bool has_passed);
+/* What this node has seen of a health check that has just gone down. */
+struct check_history {
+        bool restarted;          /* the latest start of the group's services was a restart after a failure */
+        bool passed_since_start; /* the check has passed since that start */
+        bool passed_on_node;     /* the check has passed since this node took the group over */
+};
+struct check_remedy {
+        bool restart; /* restart the services, if the setting `restart` allows it */
+        bool keep;    /* without a restart, the group keeps running instead of failing */
+};
+struct check_remedy cluster_choose_check_remedy(const struct cluster *c, uint8_t group,
+                                                struct check_history past);
+/* Returns whether this node should keep the storage of a group running when no local restart is left, and go on
+ * retrying the failed resource (rule 52). */
+bool cluster_should_hold_failed_group(const struct cluster *c, uint8_t group);
 /* Returns whether a start of the group on this node must pass over the addresses that lack their interface. */
 bool cluster_may_run_group_partially(const struct cluster *c, uint8_t group);
 /* The instructions for the database (the engine) of one group on this node, which may be the primary or a

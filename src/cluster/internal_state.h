@@ -69,6 +69,16 @@ struct restart_cost_state {
         struct pause_history pauses;
 };
 
+/* What has happened to the nodes on which a group has failed (groups/remedy.c). */
+struct failed_nodes {
+        bool is_tracked;
+        uint64_t known;   /* the nodes with a failure record, at the last step */
+        uint64_t changed; /* the nodes on which another attempt might end differently */
+        instant down_at;  /* when the group was last seen not to be started */
+        instant tried_at[CLUSTER_NODES_MAX];
+        uint64_t boot[CLUSTER_NODES_MAX];
+};
+
 /* The state of one group on this node. */
 struct group_ownership {
         enum ownership_state state;
@@ -115,6 +125,8 @@ struct group_ownership {
         /* epochs of the `restart-with` groups when this group started */
         struct restart_dependency_digests providers;
         bool unmanaged_on_disk; /* the state file still says that haven never managed the group */
+        bool held; /* in OWNERSHIP_FAILED: the failed resource is being retried (groups/remedy.h) */
+        struct failed_nodes failed_nodes;
         struct restart_measurement restart;
         struct migration_progress migration;
         struct group_freeze_state freezing;

@@ -194,9 +194,9 @@ struct group_report {
         /* The group did not start under the last ended epoch (`sealed`), because another host uses its
          * address. */
         bool refused;
-        /* This flag has two meanings. With OWNERSHIP_STARTED, the group is restarting on that node
-         * (groups/restart_with.c). In any other state, the group failed to start under its last ended epoch
-         * (`sealed`), which counts as a failure. */
+        /* With OWNERSHIP_STARTED or OWNERSHIP_FAILED, resources of the group are restarting on that node
+         * (groups/restart_with.c, groups/remedy.h). In any other state, the group failed to start under its last
+         * ended epoch (`sealed`), which counts as a failure. */
         bool start_failed;
         enum migration_phase migration;
         /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */

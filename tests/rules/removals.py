@@ -35,6 +35,7 @@ RANDOM = "random --arbiter all"
 DATA = "random --arbiter all --data"
 TRIO = "random --nodes 3"
 COPIES = "random --copies --nodes 3"
+REMEDY = "src/cluster/groups/remedy.c"
 AVAILABILITY = "random --availability --dependents --arbiter all --nodes 2:4"
 
 REMOVALS = [
@@ -566,6 +567,16 @@ REMOVALS = [
      "if (!(groups & (q->retried | q->unready)) ||", "if (true ||", "retry-dependent"),
     ("retry: a frozen group keeps its locks", "V5", "src/cluster/freeze/freeze.c",
      "if (may_obstruct_successor(c, g))", "if (false)", "retry-after-frozen-owner"),
+    ("remedy: a restart that has not helped is repeated", "V11", REMEDY, "!past.restarted || past.passed_since_start", "true",
+     AVAILABILITY),
+    ("remedy: no node holds a failed group", "V12", REMEDY, "if (!a || group->everywhere ||", "if (true ||", "hold-still"),
+    ("remedy: the other nodes are tried every ten seconds", "V12", "src/cluster/placement/retry.c",
+     "holder == NODE_NONE || remedy_is_worth_trying(c, g, node)", "true", "hold-still"),
+    ("remedy: the other nodes are never tried", "V12", REMEDY, "span_s(600)", "span_s(6000)", "hold-ten-minutes"),
+    ("remedy: a change on another node is ignored", "V12", REMEDY, "has_worked || is_changing(c, g, i)", "has_worked",
+     "hold-changed-node"),
+    ("remedy: an old failure keeps a group from a node", "V12", REMEDY, "has_worked || is_changing(c, g, i)", "is_changing(c, g, i)",
+     "hold-new-failure"),
     ("availability: a failure record excludes its node", "V1", "src/cluster/placement/eligibility.c",
      "eligibility_is_usable(p) && retry_is_due(c, g, node)", "false", AVAILABILITY),
     ("availability: a check that fails everywhere stops the group", "V2", "src/cluster/placement/retry.c",

@@ -4,6 +4,8 @@
  *     NONE -> WARM -> STARTING -> STARTED -> STOPPING -> NONE
  *                                    |-> FAILED --^ |-> STOP_FAILED (a stop failed, and is retried)
  *
+ * A group that this node holds (remedy.h) can return from FAILED to STARTED.
+ *
  * Before a stop begins, its epoch is sealed: the group is never started under that epoch again (rule 12).
  * When its lease expires, the node stops or freezes its groups, whatever the replicated state says, unless
  * the node is detached (rule 39). A frozen group is in the state STARTING (freeze/freeze.h). A parked group
@@ -14,6 +16,7 @@
 #include "cluster/groups/keep.h"
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"
+#include "cluster/groups/remedy.h"
 
 #include "cluster/freeze/freeze.h"
 #include "cluster/placement/planned.h"
@@ -40,7 +43,8 @@ static const unsigned allowed_transitions[] = {
                                STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE),
         [OWNERSHIP_STARTED] = STATE_BIT(OWNERSHIP_STARTING) | STATE_BIT(OWNERSHIP_FAILED) |
                               STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
-        [OWNERSHIP_FAILED] = STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
+        [OWNERSHIP_FAILED] = STATE_BIT(OWNERSHIP_FAILED) | STATE_BIT(OWNERSHIP_STARTED) |
+                             STATE_BIT(OWNERSHIP_STOPPING) | STATE_BIT(OWNERSHIP_STOP_FAILED),
         [OWNERSHIP_STOPPING] =
                 STATE_BIT(OWNERSHIP_STOP_FAILED) | STATE_BIT(OWNERSHIP_NONE) |
                 STATE_BIT(OWNERSHIP_WARM), /* WARM: only if still frozen, or keeping connections */
@@ -56,6 +60,7 @@ void ownership_set_state(struct cluster *c, uint8_t g, enum ownership_state hold
         if (hold != OWNERSHIP_WARM && (hold != OWNERSHIP_STOPPING || c->ownership[g].state == OWNERSHIP_WARM))
                 c->ownership[g].freezing.parked = (struct epoch){0};
         c->ownership[g].state = hold;
+        c->ownership[g].held &= hold == OWNERSHIP_FAILED;
         if (hold != OWNERSHIP_STARTING) {
                 c->ownership[g].freezing.phase = FREEZE_NONE;
                 c->ownership[g].freezing.resuming = false;
@@ -120,7 +125,9 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .out_of_service = t->out_of_service,
                 /* A node that is cut off from the others must not take their silence for a failure. */
                 .partial = t->links_down && arbiter_is_split_brain_possible(c) ? 0 : t->partial,
-                .start_failed = t->state == OWNERSHIP_STARTED ? t->announces_restart : t->start_failed,
+                .start_failed = t->state == OWNERSHIP_STARTED  ? t->announces_restart
+                                : t->state == OWNERSHIP_FAILED ? t->held
+                                                               : t->start_failed,
                 .refused = t->refused,
                 .freeze = freeze_reported_phase(c, g),
                 .verification = t->verification,
@@ -651,6 +658,7 @@ void ownership_update(struct cluster *c)
                         lock_update_local_state(c, g);
                 restart_with_update_restart_flag(c, g);
                 retry_track_definition(c, g);
+                remedy_track_failed_nodes(c, g);
                 if (c->settings->group[g].everywhere)
                         everywhere_update_local_state(c, g);
                 else

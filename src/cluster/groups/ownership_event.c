@@ -52,6 +52,25 @@ static void on_start_failed_or_refused(struct cluster *c, uint8_t g, const struc
         ownership->start_failed = !refused && !(ownership->adopted && c->settings->group[g].everywhere);
 }
 
+static void on_failed(struct cluster *c, uint8_t g, const struct cluster_event *event, const char *text)
+{
+        struct group_ownership *ownership = &c->ownership[g];
+        bool in_start = event->yes && ownership->state == OWNERSHIP_STARTING && !ownership->adopted;
+
+        if (ownership->held && event->yes)
+                return; /* Another attempt has failed. */
+        cluster_log(c, EVENT_GROUP_FAILED, in_start ? CODE_START_FAILED : CODE_RUN_FAILED,
+                    group_name_at(c, g), "failed on %s: %s%s", cluster_node_name(c, c->settings->self), text,
+                    event->yes ? "; the resources before the failed one keep running" : "");
+        ownership->repair = event->repair;
+        ownership->held = event->yes;
+        ownership->adopted &= !event->yes;
+        if (ownership->freezing.phase != FREEZE_NONE)
+                ownership_stop_group(c, g, "the group has failed");
+        else
+                ownership_set_state(c, g, OWNERSHIP_FAILED);
+}
+
 static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cluster_event *event,
                                    const char *text)
 {
@@ -133,7 +152,7 @@ static bool is_event_expected(const struct group_ownership *t, const struct clus
         /* The report counts even if a stop was requested meanwhile, because the group has served. */
         case CLUSTER_EV_SERVING: return epoch_equal(t->freezing.unserved, event->epoch);
         case CLUSTER_EV_STARTED:
-                return t->state == OWNERSHIP_STARTING && t->freezing.phase == FREEZE_NONE &&
+                return (t->state == OWNERSHIP_STARTING || t->held) && t->freezing.phase == FREEZE_NONE &&
                        epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_ADDRESS_CONFLICT:
@@ -143,7 +162,7 @@ static bool is_event_expected(const struct group_ownership *t, const struct clus
         case CLUSTER_EV_MIGRATED:
         case CLUSTER_EV_MIGRATION_LOST:
         case CLUSTER_EV_FAILED:
-                return (t->state == OWNERSHIP_STARTED || t->state == OWNERSHIP_STARTING) &&
+                return (t->state == OWNERSHIP_STARTED || t->state == OWNERSHIP_STARTING || t->held) &&
                        epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_KEPT: return t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_WARM;
         case CLUSTER_EV_RELEASED: return t->state == OWNERSHIP_STOPPING;
@@ -189,15 +208,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
                 break;
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_ADDRESS_CONFLICT: on_start_failed_or_refused(c, g, event, text); break;
-        case CLUSTER_EV_FAILED:
-                ownership->repair = event->repair;
-                cluster_log(c, EVENT_GROUP_FAILED, CODE_RUN_FAILED, group_name_at(c, g), "failed on %s: %s",
-                            cluster_node_name(c, c->settings->self), text);
-                if (ownership->freezing.phase != FREEZE_NONE)
-                        ownership_stop_group(c, g, "the group has failed");
-                else
-                        ownership_set_state(c, g, OWNERSHIP_FAILED);
-                break;
+        case CLUSTER_EV_FAILED: on_failed(c, g, event, text); break;
         case CLUSTER_EV_FROZEN: freeze_handle_event(c, g, event); break;
         case CLUSTER_EV_EPOCH_ENDED: on_epoch_ended(c, g, text); break;
         case CLUSTER_EV_KEPT:

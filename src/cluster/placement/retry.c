@@ -1,6 +1,8 @@
 /* Retries of failed groups (retry.h), and the decision to keep a group whose checks fail everywhere. */
 #include "cluster/placement/retry.h"
 
+#include "cluster/groups/remedy.h"
+
 #define FIRST_DELAY span_ms(250)
 #define DELAY_MAX   span_s(10)
 #define DOUBLINGS   6 /* enough to reach DELAY_MAX */
@@ -70,7 +72,12 @@ bool retry_has_not_recovered(const struct cluster *c, uint8_t g, uint8_t node)
 
 bool retry_is_due(const struct cluster *c, uint8_t g, uint8_t node)
 {
+        uint8_t holder = remedy_holding_node(c, g);
+
+        if (node == holder)
+                return retry_is_enabled(c, g);
         return retry_is_enabled(c, g) && cluster_group_report(c, node, g).state == OWNERSHIP_NONE &&
+               (holder == NODE_NONE || remedy_is_worth_trying(c, g, node)) &&
                !awaits_repair_elsewhere(group_assignment(c, g), node) &&
                instant_reached(c->now, c->tracking[g].retry.due[node]);
 }
@@ -168,6 +175,8 @@ void retry_update_as_leader(struct cluster *c, uint8_t g, const struct assignmen
 {
         if (!a->failed || !retry_is_enabled(c, g))
                 return;
+        if (remedy_holding_node(c, g) != NODE_NONE)
+                note_last_node(c, g, a->owner);
         for (uint64_t left = a->failed; left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 if (node >= c->settings->node_count)

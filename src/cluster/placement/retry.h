@@ -17,7 +17,8 @@ bool retry_is_node_marked_failed(const struct cluster *c, uint8_t g, const struc
                                  uint8_t node);
 /* As retry_is_node_marked_failed(), but a retry counts only when its start has finished. */
 bool retry_has_not_recovered(const struct cluster *c, uint8_t g, uint8_t node);
-/* Returns whether a node with a failure record may try again now. Only the leader knows the delay. */
+/* Returns whether a node with a failure record may try again now, or holds the group (groups/remedy.h). Only the
+ * leader knows the delay. */
 bool retry_is_due(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether an `everywhere` group lacks instances that only nodes with a failure record can supply. */
 bool retry_needs_failed_instances(const struct cluster *c, uint8_t g);

@@ -1,6 +1,7 @@
 /* The leader's part in groups with replicated data: it records the synchronous set, which determines the
  * nodes that may take over the group (docs/internals/rules.md, K1 to K11). */
 #include "cluster/cluster_internal.h"
+#include "cluster/groups/remedy.h"
 #include "cluster/replication/fetch.h"
 
 /* how long other nodes are preferred after the primary has exited */
@@ -28,7 +29,8 @@ bool replication_is_supported(const struct cluster *c)
 static bool is_running_primary(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         return a && a->owner == node && peer_holds_epoch(c, node, g, a->epoch) &&
-               cluster_group_report(c, node, g).state == OWNERSHIP_STARTED;
+               (cluster_group_report(c, node, g).state == OWNERSHIP_STARTED ||
+                remedy_holding_node(c, g) == node);
 }
 
 /* Returns whether the node is the running owner, and may keep the group regardless of what it reports about
@@ -38,7 +40,8 @@ static bool may_keep_group(const struct cluster *c, uint8_t g, const struct assi
 {
         return a && a->owner == node && (a->sync_set == 0 || a->sync_set & node_bit(node)) &&
                peer_holds_epoch(c, node, g, a->epoch) &&
-               cluster_group_report(c, node, g).state <= OWNERSHIP_STARTED;
+               (cluster_group_report(c, node, g).state <= OWNERSHIP_STARTED ||
+                remedy_holding_node(c, g) == node);
 }
 
 /* Returns whether the node must not be promoted, because its replica is configured that way (replication rule
@@ -241,7 +244,7 @@ void replication_clear_sync_sets(struct cluster *c)
                 enum ownership_state hold =
                         c->ownership[g].freezing.phase ? OWNERSHIP_STOPPING : c->ownership[g].state;
                 if (!is_replicated(c, g) || !a || a->sync_set == 0 || hold == OWNERSHIP_STARTING ||
-                    hold == OWNERSHIP_STARTED)
+                    hold == OWNERSHIP_STARTED || remedy_holding_node(c, g) == c->settings->self)
                         continue;
                 a->last_known = (struct last_sync_set){c->settings->self, c->state.document.version,
                                                        voters_all(c), a->sync_set};

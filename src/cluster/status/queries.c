@@ -3,6 +3,7 @@
 #include "cluster/cluster_internal.h"
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"
+#include "cluster/groups/remedy.h"
 
 #include "base/duration.h"
 #include "base/text.h"
@@ -583,6 +584,15 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
                                  cluster_node_name(c, a->owner));
                 state_reason_add_advice(r, "fix the cause, then run 'haven clear %s' to restart it",
                                         c->settings->group[g].name);
+        }
+        if (remedy_holding_node(c, g) != NODE_NONE) {
+                state_reason_set(r, CODE_MARKED_FAILED,
+                                 "failed on every node that could run it; its storage stays on %s",
+                                 cluster_node_name(c, a->owner));
+                state_reason_add_advice(
+                        r,
+                        "fix the cause there; haven keeps trying, on the other nodes every 10 minutes ('haven clear %s': now; 'haven maintenance group %s on': never)",
+                        c->settings->group[g].name, c->settings->group[g].name);
         }
         if (current && h.state == OWNERSHIP_FAILED)
                 return GROUP_FAILED;

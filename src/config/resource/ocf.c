@@ -234,6 +234,12 @@ bool config_ocf_manages_disk(const char *agent)
         return text_index(agent, disk_agents, ARRAY_SIZE(disk_agents)) >= 0;
 }
 
+bool config_ocf_is_data_server(const char *agent)
+{
+        return text_index(agent, data_agents, ARRAY_SIZE(data_agents)) >= 0 &&
+               strcmp(agent, "heartbeat:nfsserver") != 0;
+}
+
 bool config_ocf_protects_data(const char *agent)
 {
         static const char *const guards[] = {"heartbeat:sg_persist", "heartbeat:mpathpersist",

@@ -30,3 +30,5 @@ extern const struct value_type value_type_ocf_agent;
 bool config_ocf_protects_data(const char *agent);
 /* Returns true if the agent is known to provide a disk or a file system. */
 bool config_ocf_manages_disk(const char *agent);
+/* Returns true if the agent is known to run a database or a virtual machine. */
+bool config_ocf_is_data_server(const char *agent);

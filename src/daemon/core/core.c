@@ -268,6 +268,14 @@ static bool awaits_repair(void *user, const char *group, const char *resource)
         return a && a->repair == text_hash(resource);
 }
 
+static bool should_hold(void *user, const char *group)
+{
+        const struct core *core = user;
+        int g = config_find_group(core->config, group);
+
+        return core->cluster && g >= 0 && cluster_should_hold_failed_group(core->cluster, (uint8_t)g);
+}
+
 static bool is_node_offline(void *user, int node)
 {
         return core_is_offline(user, node, instant_now());
@@ -378,6 +386,7 @@ static int open_modules(struct core *core)
                 .is_cut_off = is_cut_off,
                 .are_files_in_doubt = are_files_in_doubt,
                 .awaits_repair = awaits_repair,
+                .should_hold = should_hold,
                 .is_heartbeat_overdue = is_heartbeat_overdue,
                 .last_heard = last_heard,
                 .answers_on_link = answers_on_link,

@@ -124,7 +124,7 @@ struct core {
                 uint8_t down_checks;
                 uint8_t excused_checks; /* bit i: check i is down for maintenance or an operator's restart */
                 uint8_t passed_on_node; /* as `passed_checks`, but a local restart does not reset it */
-                bool restarted;         /* the group was restarted locally since this node took it over */
+                bool restarted;         /* see struct check_history */
                 bool failed_in_start;   /* a resource has failed since the latest start or resumption began */
                 /* bit i: the group keeps running although check i is down, because moving it cannot help */
                 uint8_t tolerated_checks;

@@ -56,6 +56,7 @@ static void on_group_report(void *user, struct resource_group *g, enum engine_re
                                        .epoch = g->epoch,
                                        .resource = resource,
                                        .repair = g->repair,
+                                       .held = g->held,
                                        .text = text};
 
         if (!e->creating_groups)
@@ -194,9 +195,9 @@ void engine_on_lease_expired(struct engine *e, int group)
         resource_group_on_lease_expired(group_at(e, group));
 }
 
-bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep)
+bool engine_on_check_failed(struct engine *e, int group, const char *text, bool restart, bool keep)
 {
-        return resource_group_on_check_failed(group_at(e, group), text, keep);
+        return resource_group_on_check_failed(group_at(e, group), text, restart, keep);
 }
 
 void engine_set_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted)
@@ -261,9 +262,12 @@ void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool 
 }
 
 /* Returns true if a resource that uses the group's replicated data is being stopped. Every resource except
- * the replicated data itself counts as such a user. */
+ * the replicated data itself counts as such a user. A restart in place does not count, because it must not
+ * cost the other clients their sessions (rule 52). */
 static bool are_data_users_stopping(const struct resource_group *g)
 {
+        if (g->state == GROUP_UP || group_is_coming_up(g))
+                return false;
         for (size_t i = 0; i < g->count; i++)
                 if (!g->resource[i]->ops->set_replication && g->resource[i]->state == RESOURCE_STOPPING)
                         return true;
@@ -517,7 +521,9 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
                         .state = "unknown",
                         .text = "this resource was added by a reload that has not taken effect yet"};
         const char *shown = r->ops->status_name ? r->ops->status_name(r) : resource_group_migration_state(g);
-        if (resource_independent_failure(r) && r->state != RESOURCE_STARTING)
+        size_t missing = g->held ? group_first_missing_resource(g) : g->count;
+        bool is_retried = missing < g->count && g->resource[missing] == r;
+        if ((is_retried || resource_independent_failure(r)) && r->state != RESOURCE_STARTING)
                 shown = "failed";
         else if (r->config.stopped)
                 shown = NULL;
@@ -532,7 +538,8 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
                 .freeze_blocker = r->ops->freeze_blocker ? r->ops->freeze_blocker(r) : NULL,
                 .text = config && !resource_matches_config(r, config)
                                 ? "this resource was changed by a reload that has not taken effect yet"
-                                : resource_status_detail(r),
+                        : is_retried ? g->reason
+                                     : resource_status_detail(r),
         };
 }
 

@@ -44,7 +44,8 @@ enum engine_report_type {
          * both the original failure and the reason why the stop failed. */
         ENGINE_STOP_FAILED,
         /* A started resource has failed and cannot be restarted in place, because the `restart` limit is
-         * exhausted or a restart cannot help. The other resources keep running until the group is stopped. */
+         * exhausted or a restart cannot help. The other resources keep running until the group is stopped.
+         * With `held`, this report also replaces ENGINE_START_FAILED, and is repeated after each attempt. */
         ENGINE_FAILED,
         /* The database on this node has stopped being the primary, or has failed to become it. This does not
          * count as a failure of the node. The other resources keep running until the group is stopped. */
@@ -82,7 +83,8 @@ struct engine_report {
         struct engine_epoch epoch;
         /* The type of the resource for ENGINE_INFO and ENGINE_INDEPENDENT_FAILED, otherwise RESOURCE_NONE. */
         enum resource_type_id resource;
-        uint32_t repair;  /* ENGINE_FAILED: text_hash() of the resource that needs a manual repair, or 0. */
+        uint32_t repair; /* ENGINE_FAILED: text_hash() of the resource that needs a manual repair, or 0. */
+        bool held; /* ENGINE_FAILED: the resource is retried, until ENGINE_STARTED or a report without `held`. */
         const char *text; /* The reason, for operators; valid only during the callback. */
 };
 
@@ -138,6 +140,8 @@ struct engine_setup {
         bool (*are_files_in_doubt)(void *user, const char *group);
         /* Returns true if an operator has been asked to repair the resource (rule 51). May be NULL. */
         bool (*awaits_repair)(void *user, const char *group, const char *resource);
+        /* Returns true if a failed group with storage should stay on this node (rule 52). May be NULL. */
+        bool (*should_hold)(void *user, const char *group);
         /* Returns true if the node has missed more than one heartbeat, and might soon be offline. NULL if
          * this information is unavailable. */
         bool (*is_heartbeat_overdue)(void *user, int node);
@@ -208,9 +212,10 @@ void engine_enable_early_release(struct engine *e, int group);
  * ENGINE_RELEASED and the stop of the warm resources. A time of 0 resets the connections that are kept. */
 void engine_keep_connections(struct engine *e, int group, span time);
 uint32_t engine_kept_connections(struct engine *e, int group);
-/* Reports that a health check (src/monitor/check) of the running group has failed. The engine restarts the
- * group in place, or reports ENGINE_FAILED if no restart is allowed. With `keep`, a group that cannot be restarted keeps running instead of failing, and the result is true. */
-bool engine_on_check_failed(struct engine *e, int group, const char *text, bool keep);
+/* Reports that a health check (src/monitor/check) of the running group has failed. With `restart`, the
+ * engine restarts the group's services, if it has any and a restart is left. Otherwise the engine reports
+ * ENGINE_FAILED, or with `keep` leaves the group running and returns true. */
+bool engine_on_check_failed(struct engine *e, int group, const char *text, bool restart, bool keep);
 /* Reports that the group's service has stopped responding, which shortens the stop of warm programs that follows. */
 void engine_on_hang(struct engine *e, int group);
 /* Returns whether an administrator's restart of a resource explains why a check has not passed since `passed_at`.

@@ -350,12 +350,13 @@ static void set_tolerated_checks(struct core *core, int group, uint8_t checks, c
 static void on_check_down(struct core *core, int group, uint8_t check_bit, const char *text)
 {
         const struct group_runtime *r = &core->started[group];
-        /* If the last restart has helped, another one probably helps too. The retry provides it. */
-        bool restart_helps = r->restarted && r->passed_checks & check_bit;
-        bool keep = !restart_helps && cluster_keeps_group_despite_check(core->cluster, (uint8_t)group,
-                                                                        r->passed_on_node & check_bit);
+        struct check_remedy remedy = cluster_choose_check_remedy(
+                core->cluster, (uint8_t)group,
+                (struct check_history){.restarted = r->restarted,
+                                       .passed_since_start = r->passed_checks & check_bit,
+                                       .passed_on_node = r->passed_on_node & check_bit});
 
-        if (engine_on_check_failed(core->engine, group, text, keep))
+        if (engine_on_check_failed(core->engine, group, text, remedy.restart, remedy.keep))
                 set_tolerated_checks(core, group, r->tolerated_checks | check_bit, text);
 }
 
@@ -538,8 +539,10 @@ void core_checks_reload(struct core *core, const struct config *old)
 {
         int group;
 
-        for (size_t g = 0; g < core->config->group_count; g++)
+        for (size_t g = 0; g < core->config->group_count; g++) {
                 core->started[g].verification.has_failed &= core->started[g].tolerated_checks != 0;
+                core->started[g].restarted &= core->started[g].tolerated_checks != 0;
+        }
         for (size_t g = 0; core->checker && g < old->group_count; g++)
                 for (size_t i = 0; i < old->group[g].check_count; i++) {
                         uint32_t id = old->group[g].check[i].id;
@@ -632,6 +635,33 @@ void core_report_group_restarts(struct core *core)
                         report_restart_state(core, g);
 }
 
+static void on_group_started(struct core *core, const struct engine_report *r)
+{
+        struct group_runtime *started = &core->started[r->group];
+
+        if (!started->adopted)
+                core_record_group_start(core, r->group);
+        started->passed_on_node = 0;
+        started->restarted = started->verification.has_failed;
+        start_group_checks(core, r->group);
+        started->down_alerted = false;
+        started->down_checks &= get_passive_checks(&core->config->group[r->group]);
+        core_verification_update(core); /* No heartbeat may show the start with an older result. */
+        post_group_event(core, r, CLUSTER_EV_STARTED, started->failed_in_start);
+}
+
+static void on_group_failed(struct core *core, const struct engine_report *r)
+{
+        post_group_event(core, r, CLUSTER_EV_FAILED, r->held);
+        if (!r->held)
+                return;
+        /* The attempts count as a new start. */
+        core_verification_on_failure(core, r->group);
+        discard_inherited_check_results(core, r->group);
+        stop_group_checks(core, r->group);
+        report_restart_state(core, r->group);
+}
+
 void core_on_engine_report(void *user, const struct engine_report *r)
 {
         struct core *core = user;
@@ -641,17 +671,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
         switch (r->type) {
         case ENGINE_WARM_STARTED: post_group_event(core, r, CLUSTER_EV_WARMED, false); break;
         case ENGINE_SERVING: post_group_event(core, r, CLUSTER_EV_SERVING, false); break;
-        case ENGINE_STARTED:
-                if (!core->started[r->group].adopted)
-                        core_record_group_start(core, r->group);
-                core->started[r->group].passed_on_node = 0;
-                core->started[r->group].restarted = false;
-                start_group_checks(core, r->group);
-                core->started[r->group].down_alerted = false;
-                core->started[r->group].down_checks &= get_passive_checks(&core->config->group[r->group]);
-                core_verification_update(core); /* No heartbeat may show the start with an older result. */
-                post_group_event(core, r, CLUSTER_EV_STARTED, core->started[r->group].failed_in_start);
-                break;
+        case ENGINE_STARTED: on_group_started(core, r); break;
         case ENGINE_START_FAILED:
         case ENGINE_ADDRESS_CONFLICT:
                 mark_group_free(core, r->group);
@@ -683,7 +703,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 post_group_event(core, r, CLUSTER_EV_FROZEN, true);
                 break;
         case ENGINE_FREEZE_FAILED: post_group_event(core, r, CLUSTER_EV_FROZEN, false); break;
-        case ENGINE_FAILED: post_group_event(core, r, CLUSTER_EV_FAILED, false); break;
+        case ENGINE_FAILED: on_group_failed(core, r); break;
         case ENGINE_PRIMARY_LOST: post_group_event(core, r, CLUSTER_EV_EPOCH_ENDED, false); break;
         case ENGINE_MIGRATED: post_group_event(core, r, CLUSTER_EV_MIGRATED, true); break;
         case ENGINE_MIGRATION_FAILED:
@@ -705,7 +725,7 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 /* Restart the health checks, because their results describe the resource before its
                  * restart. */
                 core_record_group_start(core, r->group);
-                core->started[r->group].restarted = true;
+                core->started[r->group].restarted = core->started[r->group].verification.has_failed;
                 stop_group_checks(core, r->group);
                 start_group_checks(core, r->group);
                 log_group_restarted(core, r);

@@ -17,7 +17,9 @@
 #include <string.h>
 #include <utlist.h>
 
-#define RESTART_BACKOFF     span_s(1) /* The delay before each restart in place except the first. */
+#define RESTART_BACKOFF span_s(1) /* The delay before each restart in place except the first. */
+/* How long a held group must run to count as started. Many services start before they read their files. */
+#define SURVIVAL_TIME       span_s(2)
 #define POLL_INTERVAL       span_ms(50)
 #define LEASE_EXPIRY_MARGIN span_ms(50)
 
@@ -97,6 +99,7 @@ void group_set_state(struct resource_group *g, enum group_state state)
                 return;
         if (state != GROUP_UP)
                 resource_group_clear_ran_here_flags(g);
+        g->held &= state == GROUP_UP;
         g->start_abandoned = g->routine_probe = g->reload_postponed = g->recovering = false;
         g->reported_serving = false;
         g->waiting_since = INSTANT_LONG_AGO;
@@ -241,6 +244,11 @@ static void enter_up_state(struct resource_group *g)
         enum engine_report_type pending = g->pending_report;
 
         group_set_state(g, GROUP_UP);
+        g->address_conflict = false;
+        if (g->held) {
+                loop_timer_set(g->retry_timer, SURVIVAL_TIME);
+                return;
+        }
         g->was_fully_started = g->start_scope == ENGINE_START_ALL;
         g->pending_report = ENGINE_RESTARTED;
         /* This node holds the addresses now, so a later restart needs no duplicate address probe. */
@@ -422,20 +430,23 @@ static void group_on_retry_timer(void *user)
                 group_probe_for_strays(g);
                 return;
         }
-        group_set_state(g, GROUP_STARTING);
+        if (g->state == GROUP_UP) {
+                g->held = false;
+                enter_up_state(g);
+        } else if (g->held && group_maintenance_defers_recovery(g, group_first_missing_resource(g))) {
+                loop_timer_set(g->retry_timer, RESTART_BACKOFF);
+        } else {
+                group_set_state(g, GROUP_STARTING);
+        }
         group_run_state_machine(g);
 }
 
-/* Returns the next resource to stop for a recovery, or NULL. A started address stays up, because removing it
- * would not help, and other hosts would have to learn it again. */
+/* Returns the next resource to stop for a recovery, or NULL. */
 static struct resource *next_to_stop_for_recovery(const struct resource_group *g)
 {
-        bool demotion_due = is_demotion_due(g, g->recover_from, false);
-
         for (size_t i = g->count; i > g->recover_from; i--) {
                 struct resource *r = g->resource[i - 1];
-                bool stays = r->state == RESOURCE_STARTED &&
-                             (r->ops == &resource_ops_address || must_stop_last(g, r, demotion_due));
+                bool stays = r->state == RESOURCE_STARTED && resource_outlasts_restarts(r);
                 /* An address that waits for its interface keeps its pending duplicate address probe. */
                 stays |= r->state == RESOURCE_STARTING && resource_lacks_interface(r);
                 if (group_resource_needs_stop(r, false) && !stays)
@@ -456,12 +467,12 @@ static bool step_recovering(struct resource_group *g)
         if (r)
                 return group_stop_resource(g, r);
         g->recover_from = g->count;
-        if (g->restart_count <= 1) {
+        if (g->restart_count <= 1 && !g->held) {
                 group_set_state(g, GROUP_STARTING);
                 return true;
         }
         group_set_state(g, GROUP_RESTART_BACKOFF);
-        loop_timer_set(g->retry_timer, RESTART_BACKOFF);
+        loop_timer_set(g->retry_timer, g->held ? g->hold_delay : RESTART_BACKOFF);
         return false;
 }
 

@@ -4,7 +4,7 @@
  *
  * Resources start in the order of the configuration file. They stop in reverse order, except that those with
  * `warm = yes` stop last. After a failure, the failed resource and those after it are stopped and started
- * again, as often as the `restart` setting allows. A resource that cannot be stopped blocks the group until a
+ * again, as often as the `restart` setting allows, or without limit while the group is held. A resource that cannot be stopped blocks the group until a
  * later stop succeeds. */
 #pragma once
 
@@ -29,7 +29,7 @@ void resource_group_keep_connections(struct resource_group *g, span time);
 uint32_t resource_group_kept_connections(const struct resource_group *g);
 void resource_group_allow_partial_start(struct resource_group *g, bool allowed);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
-bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool keep);
+bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool restart, bool keep);
 void resource_group_renew_lease(struct resource_group *g);
 void resource_group_on_lease_expired(struct resource_group *g);
 /* Begins the work that can precede the start, such as duplicate address probes. */

@@ -2,6 +2,7 @@
  *
  *   group.c            the steps of starting, stopping and recovering
  *   resource_events.c  events from resources, and the response to failures
+ *   storage.c          which resources a recovery leaves running
  *   dispatch.c         operations that apply to every resource, and queries
  *   freeze.c           freezing a group instead of stopping it
  *   independent.c      resources without which the group keeps running
@@ -116,6 +117,9 @@ struct resource_group {
         bool ignores_failures;   /* The group has `on-failure = ignore`. */
         bool recovering;         /* Resources are being restarted after a failure. */
         bool restarts_forbidden; /* See engine_forbid_restarts(). */
+        /* The group has been reported as failed, but keeps its storage and retries the failed resource. */
+        bool held;
+        span hold_delay; /* The delay before the next attempt of a held group. */
         int restart_max;
         span restart_window;
         size_t restart_count;
@@ -220,6 +224,14 @@ void group_on_independent_timer(void *user);
 void resource_reset_retries(struct resource *r);
 /* Returns true if `r` has failed, and a problem was raised. */
 bool resource_raise_independent_problem(const struct resource *r, const struct problem_sink *to);
+
+/* Defined in storage.c. */
+/* Returns true if `r` keeps running while the resources before it restart. Removing an address would not help,
+ * and a database that is demoted cannot be promoted again in the same epoch (replication rule K5). */
+bool resource_outlasts_restarts(const struct resource *r);
+/* Returns the index from which a failed check restarts the group, or `g->count` if it has no service. */
+size_t group_find_first_service(const struct resource_group *g);
+bool group_runs_storage_before(const struct resource_group *g, size_t index);
 
 /* Defined in maintenance.c. */
 /* Returns true if the whole group is in maintenance on this node. */

@@ -217,14 +217,15 @@ static bool is_queued_for_stop(const struct resource_group *g, const struct reso
         return false;
 }
 
-/* Adds all running resources except addresses to `stop_queue`, so that they are stopped and started again.
- * They are inserted at the front of the queue. The queue is processed from its end, so the resources that
+/* Adds the running resources to `stop_queue`, so that they are stopped and started again. Addresses stay, and so
+ * does a database, which could not be promoted again. The resources are inserted at the front of the queue. The queue is processed from its end, so the resources that
  * were already queued, which come later in the group, still stop first. */
 static void queue_for_restart(struct resource_group *g)
 {
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (is_address(r) || !group_resource_needs_stop(r, false) || is_queued_for_stop(g, r))
+                if (is_address(r) || resource_type_of(&r->config)->is_replicated ||
+                    !group_resource_needs_stop(r, false) || is_queued_for_stop(g, r))
                         continue;
                 memmove(g->stop_queue + 1, g->stop_queue, g->stop_queue_count++ * sizeof(g->stop_queue[0]));
                 g->stop_queue[0] = (struct queued_stop){r, true};

@@ -6,6 +6,9 @@
 
 #include <string.h>
 
+#define HOLD_DELAY_MIN span_s(1)
+#define HOLD_DELAY_MAX span_s(10)
+
 static size_t find_resource_index(const struct resource_group *g, const struct resource *r)
 {
         size_t i = 0;
@@ -49,7 +52,7 @@ static bool has_restart_left(struct resource_group *g)
 
 void group_abandon_start_or_recovery(struct resource_group *g)
 {
-        if (!g->was_fully_started) {
+        if (!g->was_fully_started && !g->held) {
                 group_set_state(g, GROUP_ROLLING_BACK);
                 return;
         }
@@ -57,24 +60,53 @@ void group_abandon_start_or_recovery(struct resource_group *g)
         group_send_report(g, ENGINE_FAILED, g->reason);
 }
 
-/* Restarts the resources from index `from` on, or gives up if the failure is `permanent` or no restart is
- * left. The reason must be in g->reason. */
+/* A trial is undone at once, and a host that has the group's address might have its data too. */
+static bool should_hold(const struct resource_group *g, size_t from)
+{
+        const struct engine_setup *s = &g->context->setup;
+
+        return from < g->count && g->start_scope == ENGINE_START_ALL && !g->restarts_forbidden &&
+               !g->address_conflict && group_runs_storage_before(g, from) && s->should_hold &&
+               s->should_hold(s->user, g->name);
+}
+
+/* Reports the group as failed, and retries the resources from index `from` on (rule 52). The attempts count as
+ * one start, which ends with ENGINE_STARTED. */
+static void hold_group(struct resource_group *g, size_t from)
+{
+        g->hold_delay = g->held ? span_min(span_multiply(g->hold_delay, 2), HOLD_DELAY_MAX) : HOLD_DELAY_MIN;
+        g->held = true;
+        g->was_fully_started = false;
+        g->pending_report = ENGINE_STARTED;
+        g->restart_count = 0;
+        g->recover_from = from;
+        group_set_state(g, GROUP_RECOVERING);
+        group_end_reloading(g);
+        group_send_report(g, ENGINE_FAILED, g->reason);
+}
+
+/* Restarts the resources from index `from` on. If the failure is `permanent` or no restart is left, holds the
+ * group or gives up. The reason must be in g->reason. */
 static void begin_recovery(struct resource_group *g, size_t from, bool permanent)
 {
         char text[sizeof(g->reason) + 144], window[SPAN_TEXT_SIZE];
 
-        if (g->ignores_failures && g->state == GROUP_UP) {
+        if (g->ignores_failures && g->state == GROUP_UP && !g->held) {
                 text_format(text, sizeof(text), "%s; not recovering it (setting 'on-failure = ignore')",
                             g->reason);
                 group_send_report(g, ENGINE_RESOURCE_FAILED, text);
                 return;
         }
-        if (permanent || !has_restart_left(g)) {
-                group_abandon_start_or_recovery(g);
+        from = g->state == GROUP_UP || from < g->recover_from ? from : g->recover_from;
+        if (permanent || g->held || !has_restart_left(g)) {
+                if (should_hold(g, from))
+                        hold_group(g, from);
+                else
+                        group_abandon_start_or_recovery(g);
                 return;
         }
         g->restarts[g->restart_count++] = instant_now();
-        g->recover_from = g->state == GROUP_UP || from < g->recover_from ? from : g->recover_from;
+        g->recover_from = from;
         group_set_state(g, GROUP_RECOVERING);
         g->recovering = true;
         /* The agent's scores decide about a replica, and some agents set them only after the stop. */
@@ -95,7 +127,7 @@ static void on_resource_failed(struct resource_group *g, struct resource *r, boo
         for (size_t k = 0; k < g->stop_queue_count; k++)
                 if (g->stop_queue[k].resource == r)
                         return; /* A reload is about to stop this resource anyway. */
-        if (g->state == GROUP_UP && group_maintenance_defers_recovery(g, i)) {
+        if (g->state == GROUP_UP && !g->held && group_maintenance_defers_recovery(g, i)) {
                 char message[sizeof(g->reason) + 64];
                 text_format(message, sizeof(message), "%s; not recovering it during maintenance", g->reason);
                 group_send_report(g, ENGINE_RESOURCE_FAILED, message);
@@ -260,24 +292,19 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
         group_run_state_machine(g);
 }
 
-/* Restarts the group's resources after a failed health check. Restarting addresses cannot repair a service,
- * so the restart begins with the first resource that is not an address. */
-bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool keep)
+bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool restart, bool keep)
 {
-        size_t i = 0;
-
         /* The check might test the resource that the operator keeps stopped. */
         if (group_maintenance_defers_recovery(g, 0) || group_lacks_needed_resource(g))
                 return false;
         g->untouched_by_reload = false;
         if (g->state != GROUP_UP || !g->was_fully_started || group_is_migrating(g))
                 return false; /* The group is already being recovered, moved or stopped. */
-        while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)
-                i++;
-        if (keep && !g->ignores_failures && (i == g->count || !has_restart_left(g)))
+        size_t from = restart ? group_find_first_service(g) : g->count;
+        if (keep && !g->ignores_failures && (from == g->count || !has_restart_left(g)))
                 return true;
-        text_copy(g->reason, sizeof(g->reason), text);
-        begin_recovery(g, i, i == g->count);
+        text_format(g->reason, sizeof(g->reason), "%s%s", text, restart ? "" : " (a restart has not helped)");
+        begin_recovery(g, from, from == g->count);
         group_run_state_machine(g);
         return false;
 }

@@ -110,6 +110,11 @@ static bool is_silent(void *user, int node)
         return false;
 }
 
+static bool should_hold(void *user, const char *group)
+{
+        return ((struct stage *)user)->holds;
+}
+
 void stage_open(struct stage *s)
 {
         struct engine_setup setup = {.loop = &s->loop,
@@ -122,6 +127,7 @@ void stage_open(struct stage *s)
                                      .data_secret = "secret",
                                      .supervisor_fd = s->life[0],
                                      .on_report = on_report,
+                                     .should_hold = should_hold,
                                      .notes = s->notes,
                                      .is_offline = s->notes ? is_silent : NULL,
                                      .user = s};

@@ -24,6 +24,7 @@ struct stage {
         char cgroup[128];   /* "" when not root */
         int life[2];
         const struct engine_note_store *notes; /* may be set before stage_open(); all nodes are online then */
+        bool holds;                            /* the cluster's answer to engine_setup.should_hold */
         size_t count;
         enum engine_report_type kind[REPORTS_MAX];
         enum resource_type_id resource_kind[REPORTS_MAX];

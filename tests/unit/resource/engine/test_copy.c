@@ -271,6 +271,79 @@ static void existing_server_serves_until_the_group_has_an_owner(void **state)
         stage_done(&s);
 }
 
+static void failed_check_restarts_only_the_services(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_script(&s, "a");
+        stage_address(&s, "10.0.0.111/24");
+        stage_script(&s, "b");
+        lead(&s);
+        engine_on_check_failed(s.engine, 0, "no answer", true, false);
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 0).state, "started");
+        stage_await(&s, ENGINE_RESTARTED);
+        assert_true(engine_on_check_failed(s.engine, 0, "no answer", false, true));
+        engine_on_check_failed(s.engine, 0, "no answer", false, false);
+        assert_string_equal(stage_await(&s, ENGINE_FAILED), "no answer (a restart has not helped)");
+        assert_string_equal(stage_log(&s),
+                            "lead 3.7 waiting for 0, a start, b start, b stop, a stop, a start, b start");
+        assert_string_equal(fake_log, "take");
+        assert_string_equal(stage_read(&s, "server"), "3.7");
+        end(&s);
+}
+
+static void failed_check_leaves_a_database_without_services_alone(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_address(&s, "10.0.0.111/24");
+        lead(&s);
+        assert_true(engine_on_check_failed(s.engine, 0, "no answer", true, true));
+        assert_int_equal(engine_get_progress(s.engine, 0), ENGINE_PROGRESS_UP);
+        end(&s);
+}
+
+static void held_group_retries_only_the_failed_resource(void **state)
+{
+        static struct stage s;
+
+        open_stage(&s);
+        stage_script(&s, "a");
+        stage_script(&s, "b");
+        stage_flag(&s, "b.fail-start");
+        s.group.restart_max = 0;
+        s.holds = true;
+        begin(&s);
+        engine_start_group(s.engine, 0, first, ENGINE_START_ALL, false);
+        stage_await(&s, ENGINE_FAILED);
+        assert_non_null(strstr(stage_await(&s, ENGINE_FAILED), "script b did not start"));
+        assert_string_equal(engine_get_resource_view(s.engine, 0, 2).state, "failed");
+        stage_unflag(&s, "b.fail-start");
+        stage_await(&s, ENGINE_STARTED);
+        assert_string_equal(stage_log(&s),
+                            "lead 3.7 waiting for 0, a start, b start, b stop, b start, b stop, b start");
+        assert_string_equal(stage_read(&s, "server"), "3.7");
+        end(&s);
+}
+
+static void group_without_running_storage_is_not_held(void **state)
+{
+        static struct stage s;
+
+        stage_init(&s, false);
+        stage_script(&s, "a");
+        stage_script(&s, "b");
+        stage_flag(&s, "b.fail-start");
+        s.group.restart_max = 0;
+        s.holds = true;
+        stage_open(&s);
+        engine_start_group(s.engine, 0, first, ENGINE_START_ALL, false);
+        stage_await(&s, ENGINE_START_FAILED);
+        stage_done(&s);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -283,6 +356,10 @@ int main(void)
                 cmocka_unit_test_teardown(leaving_node_stops_the_server_cleanly, stage_clear),
                 cmocka_unit_test_teardown(node_outside_the_group_runs_no_server, stage_clear),
                 cmocka_unit_test_teardown(existing_server_serves_until_the_group_has_an_owner, stage_clear),
+                cmocka_unit_test_teardown(failed_check_restarts_only_the_services, stage_clear),
+                cmocka_unit_test_teardown(failed_check_leaves_a_database_without_services_alone, stage_clear),
+                cmocka_unit_test_teardown(held_group_retries_only_the_failed_resource, stage_clear),
+                cmocka_unit_test_teardown(group_without_running_storage_is_not_held, stage_clear),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

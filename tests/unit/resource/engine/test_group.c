@@ -313,10 +313,10 @@ static void checks_restart_the_service_and_not_the_address(void **state)
         stage_open(&s);
         engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
-        engine_on_check_failed(s.engine, 0, "http: connection refused", false);
+        engine_on_check_failed(s.engine, 0, "http: connection refused", true, false);
         assert_non_null(strstr(stage_await(&s, ENGINE_RESTARTED), "connection refused"));
         assert_string_equal(stage_log(&s), "a start, a stop, a start");
-        engine_on_check_failed(s.engine, 0, "http: connection refused", false);
+        engine_on_check_failed(s.engine, 0, "http: connection refused", true, false);
         stage_await(&s, ENGINE_FAILED);
         assert_string_equal(fake_log, "take");
         stage_done(&s);
@@ -333,7 +333,7 @@ static void a_failed_restart_is_reported_as_a_restart(void **state)
         engine_start_group(s.engine, 0, epoch, ENGINE_START_ALL, false);
         stage_await(&s, ENGINE_STARTED);
         stage_flag(&s, "a.fail-start");
-        engine_on_check_failed(s.engine, 0, "http: connection refused", false);
+        engine_on_check_failed(s.engine, 0, "http: connection refused", true, false);
         assert_non_null(strstr(stage_await(&s, ENGINE_FAILED), "script a could not be restarted: "));
         stage_done(&s);
 }

@@ -191,7 +191,7 @@ static void a_restart_in_place_does_not_wait(void **state)
 {
         begin_normally(true);
         strcpy(note[1], "1 probe script a");
-        engine_on_check_failed(s.engine, 0, "no answer", false);
+        engine_on_check_failed(s.engine, 0, "no answer", true, false);
         stage_await(&s, ENGINE_RESTARTED);
         assert_string_equal(stage_log(&s), "b stop, a stop, a start, b start");
         stage_done(&s);

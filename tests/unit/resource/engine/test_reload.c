@@ -189,7 +189,7 @@ static void a_reload_is_postponed_while_a_dependent_group_cannot_be_stopped(void
 static void a_failed_check_counts_while_a_reload_is_postponed(void **state)
 {
         postpone_a_reload();
-        engine_on_check_failed(s.engine, 0, "no answer", false);
+        engine_on_check_failed(s.engine, 0, "no answer", true, false);
         assert_non_null(
                 strstr(stage_await(&s, ENGINE_FAILED), "group h, which starts after it, cannot be stopped"));
         stage_done(&s);
