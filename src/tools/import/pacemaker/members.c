@@ -205,3 +205,47 @@ void pcm_split_dependent_members(struct pcm_importer *p)
                 }
         }
 }
+
+/* --- Members that can start on no node --- */
+
+/* Returns whether haven keeps the section running while a later one fails on every node (rule 52). */
+static bool is_storage(const struct pcm_importer *p, const struct import_item *section)
+{
+        const char *agent = section->origin ? agent_name(p, section->origin) : "";
+
+        return strstr(section->title, ".mount") || import_has_value(section, "promotable", "yes") ||
+               config_ocf_manages_disk(agent) || config_ocf_is_data_server(agent);
+}
+
+static void report_failed_member(struct pcm_importer *p, const struct import_item *group,
+                                 const struct import_item *section, const char *difference)
+{
+        const struct directive *e = section ? section->origin : NULL;
+
+        if (e)
+                import_add_remark(
+                        p->im, REMARK_CHANGED, e->location, NULL,
+                        "if resource %.100s can start on no node, Pacemaker keeps the earlier members of "
+                        "group %s running; %s",
+                        element_attribute(e, "id"), group->title, difference);
+}
+
+void pcm_report_failed_members(struct pcm_importer *p, const struct pcm_top_resource *top)
+{
+        const struct import_item *group = top->item, *stops_all = NULL, *is_held = NULL;
+        bool may_hold = !top->everywhere && (!import_find_item(group, "on-failure") ||
+                                             import_has_value(group, "on-failure", "ignore"));
+        bool has_storage = import_find_item(group, "drbd"), has_earlier = has_storage;
+
+        for (const struct import_item *i = group->first; i; i = i->next) {
+                if (!i->is_section || !i->origin || is_independent(i) || strcmp(i->keyword, "drbd") == 0)
+                        continue;
+                if (has_earlier)
+                        *(has_storage && may_hold ? &is_held : &stops_all) = i;
+                has_earlier = true;
+                has_storage |= is_storage(p, i);
+        }
+        report_failed_member(p, group, stops_all, "haven stops them after each attempt");
+        report_failed_member(p, group, is_held,
+                             "so does haven, but it moves them every ten minutes to try another node");
+}

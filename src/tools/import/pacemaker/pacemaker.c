@@ -535,6 +535,9 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                         pcm_add_require_and_prefer(&p, top);
         pcm_report_unimported_options(&p);
         pcm_split_dependent_members(&p);
+        for (const struct pcm_top_resource *top = p.unit; top; top = top->next)
+                if (top->item && !top->merged_into)
+                        pcm_report_failed_members(&p, top);
         mark_known_elements_used(&p);
         directive_report_unused(im, p.root, skip_reasons);
 }

@@ -254,6 +254,8 @@ void pcm_convert_optional_members(struct pcm_importer *p, const struct pcm_top_r
  * haven group. Such a member still causes a failover, but cannot keep the earlier ones stopped. Call this
  * function last, because the other steps assume one group for each top-level resource. */
 void pcm_split_dependent_members(struct pcm_importer *p);
+/* Reports how haven differs if a member that has remained in the group of `top` can start on no node. */
+void pcm_report_failed_members(struct pcm_importer *p, const struct pcm_top_resource *top);
 /* Returns whether the member becomes optional because of on-fail = ignore (operations.c). */
 bool pcm_ignores_member_failure(const struct pcm_importer *p, const struct pcm_top_resource *top,
                                 const struct pcm_member *m);

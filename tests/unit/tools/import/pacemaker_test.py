@@ -185,6 +185,18 @@ def test_services_at_the_end_of_a_group_become_dependent_groups(crm: Importer, o
     assert members(crm(THREE + POWER + "".join(primitives[name] for name in order.split()) + "group g %s\n" % order)) == groups
 
 
+@pytest.mark.parametrize("order, more, stopped, held", [
+    ("x", "", [], []), ("ip x", "", ["x"], []), ("ip x y", "", ["x"], []), ("fs x ip", "", [], ["ip"]), ("ip fs x", "", ["fs"], ["x"]),
+    ("fs x", "op_defaults on-fail=standby\n", ["x"], [])])
+def test_the_report_names_what_differs_if_a_member_starts_nowhere(crm: Importer, order: str, more: str, stopped: list[str],
+                                                                  held: list[str]) -> None:
+    primitives = {"ip": IP, "fs": FS, "x": X, "y": Y}
+    text = "".join(primitives[name].rstrip() + " op monitor interval=9\n" for name in order.split())
+    report = " ".join(crm(THREE + POWER + text + "group g %s\n" % order + more).report.split())
+    remarks = re.findall(r"if resource (\S+) can start on no node, [^;]*; (haven stops them|so does haven)", report)
+    assert remarks == [(name, "haven stops them") for name in stopped] + [(name, "so does haven") for name in held]
+
+
 def test_a_dependent_member_keeps_the_placement_and_the_successors_of_its_group(crm: Importer) -> None:
     done = crm(PAIR + IP + X + Y + Z + "group g ip x y meta resource-stickiness=100\nlocation l g 50: b\norder o inf: g z\n")
     assert "nodes = {b, a} failback = manual with = {g} restart-with = {g}" in done.section("group y")
