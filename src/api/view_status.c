@@ -6,6 +6,7 @@
 #include "base/instant.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "net/address/tcp_reset.h"
 
 #include <string.h>
 #include <time.h>
@@ -563,7 +564,8 @@ static void print_last_failover_drill(const struct styled_output *out, const str
 static void print_kept_connections(const struct styled_output *out, const struct view_group *g, int indent)
 {
         if (g->kept_connections > 0)
-                print_line(out->to, indent, "%u earlier %s on %s", g->kept_connections,
+                print_line(out->to, indent, "%s%u earlier %s on %s",
+                           g->kept_connections >= TCP_COUNT_MAX ? "at least " : "", g->kept_connections,
                            g->kept_connections == 1 ? "connection continues" : "connections continue",
                            g->kept_on);
 }

@@ -253,6 +253,7 @@ int address_new(struct vip_manager *manager, const struct address_spec *want, ad
                               .user = user,
                               .state = ADDRESS_WAITING,
                               .carrier = true,
+                              .has_keepers = true,
                               .vmac = {.wanted = !mac_equal(want->mac, (struct mac){{0}}), .mac = want->mac},
                               .defended_at = INSTANT_LONG_AGO};
         if (want->device && !text_copy(a->wanted_device, sizeof(a->wanted_device), want->device)) {
@@ -384,7 +385,7 @@ static void reset_tcp_connections(struct address *a)
         instant until = instant_min(instant_add(manager->resets_started, TCP_RESET_TIME_BUDGET),
                                     instant_add(now, quarter));
         if (instant_before(now, until))
-                tcp_reset_connections(&a->ip, until);
+                tcp_reset_connections(&a->ip, NULL, until);
 }
 
 int address_release(struct address *a)

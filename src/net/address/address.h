@@ -141,10 +141,17 @@ struct address {
          * although it is not held. */
         uint32_t kept;
         instant keep_until;
-        bool has_keepers; /* The lease filter forwards segments to other nodes. */
+        uint16_t kept_port; /* The local port of one of them. */
+        /* The new owner, and the test of whether it forwards their packets. */
+        struct forwarding_test {
+                struct mac owner;
+                bool has_passed;
+                unsigned probes;
+                instant probed_at;
+        } forwarding;
+        bool has_keepers; /* The lease filter may forward segments to other nodes. */
         struct {
-                const char *action;
-                int error;
+                char text[VIP_STATUS_TEXT_SIZE];
                 instant until;
         } keep_failure;
 
@@ -466,8 +473,6 @@ void conflict_describe(const struct address *a, char text[static REACHABILITY_TE
 /* Defined in keep.c. */
 void vip_count_kept_connections(struct address *a, instant now);
 void vip_end_all_keeping(struct vip_manager *manager);
-/* Defined in source_address.c. Returns the node's own address on the interface of `a`, or the unspecified address. */
-struct ip vip_host_address_on_interface(const struct address *a);
 
 /* Defined in acquire.c. */
 void vip_probe_start(struct address *a, instant now);

@@ -2,32 +2,38 @@
  * The address stays in the kernel, and the lease filter (lease_gate/keep.bpf.h) hides it from everything else. */
 #include "net/address/address.h"
 
+#include "base/bytes.h"
 #include "base/text.h"
 #include "net/address/tcp_reset.h"
 
+#include <linux/if_packet.h>
+#include <net/ethernet.h>
 #include <string.h>
 
-#define COUNT_INTERVAL span_ms(500)
-#define COUNT_TIME_MAX span_ms(2)
+#define COUNT_INTERVAL       span_ms(500)
+#define OWNER_RESET_TIME_MAX span_ms(10)
 /* The filter allows this much more time than the setting, so that the resets at its end still pass. */
 #define RESET_TIME span_s(2)
 /* How long a failure remains an obstacle, unless it recurs. */
 #define ERROR_LIFETIME span_s(60)
+/* The owner does not forward if this many probes, with a heartbeat of the owner after each, have not returned. */
+#define PROBES_MAX     6
+#define PROBE_INTERVAL span_ms(150)
 
-static void record_error(struct address *a, const char *action, int error)
+static void record_failure(struct address *a, const char *what, int error)
 {
-        a->keep_failure.action = action;
-        a->keep_failure.error = error;
+        text_format(a->keep_failure.text, sizeof(a->keep_failure.text), "%s%s%s", what, error ? ": " : "",
+                    error ? strerror(-error) : "");
         a->keep_failure.until = instant_add(instant_now(), ERROR_LIFETIME);
 }
 
 /* Returns `otherwise` if the kernel does not tell. */
-static uint32_t count_connections(struct address *a, instant now, uint32_t otherwise)
+static uint32_t count_connections(struct address *a, uint32_t otherwise)
 {
-        int count = tcp_count_connections(&a->ip, instant_add(now, COUNT_TIME_MAX));
+        int count = tcp_count_connections(&a->ip, &a->kept_port);
 
         if (count < 0)
-                record_error(a, "cannot count its connections", count);
+                record_failure(a, "cannot count its connections", count);
         return count < 0 ? otherwise : (uint32_t)count;
 }
 
@@ -36,7 +42,7 @@ bool address_find_keep_obstacle(const struct address *a, char *text, size_t size
         if (!a->manager->gate_fully_attached)
                 text_copy(text, size, "the lease filter is not active on every interface");
         else if (!instant_reached(instant_now(), a->keep_failure.until))
-                text_format(text, size, "%s: %s", a->keep_failure.action, strerror(-a->keep_failure.error));
+                text_copy(text, size, a->keep_failure.text);
         else if (a->ifindex && !a->endpoint)
                 text_format(text, size, "%s is not an Ethernet interface", a->device);
         else
@@ -49,22 +55,27 @@ bool address_keep_connections(struct address *a, instant until)
         struct vip_manager *manager = a->manager;
         struct ip own = vip_host_address_on_interface(a);
         instant now = instant_now();
+        bool is_inherited = !address_is_held(a) && address_is_in_kernel(a);
 
-        if (!address_is_held(a) || !a->endpoint || !a->carrier || vip_is_lease_expired(a, now) ||
-            !manager->gate_fully_attached)
+        if (is_inherited)
+                a->lease_end = manager->lease_end;
+        if ((!address_is_held(a) && !is_inherited) || !a->endpoint || !a->carrier || a->lease_lapsed ||
+            vip_is_lease_expired(a, now) || !manager->gate_fully_attached)
                 return false;
         /* The filter refuses new connections before they are counted. */
         int error = lease_gate_keep_connections(manager->gate, &a->ip, a->prefix, a->ifindex, &own,
                                                 instant_add(until, RESET_TIME));
         if (error) {
-                record_error(a, "the lease filter refused the address", error);
+                record_failure(a, "the lease filter refused the address", error);
                 return false;
         }
         a->has_keepers = false;
-        a->kept = count_connections(a, now, 1);
+        a->kept = count_connections(a, 1);
         if (a->kept == 0)
                 return false;
         a->keep_until = until;
+        a->forwarding = (struct forwarding_test){0};
+        vip_lifetime_refresh(a, now);
         address_reset(a, ADDRESS_ABSENT, "not assigned: only its established connections continue here");
         address_schedule_task(a, VIP_TASK_COUNT_CONNECTIONS, instant_add(now, COUNT_INTERVAL));
         return true;
@@ -76,13 +87,104 @@ void vip_count_kept_connections(struct address *a, instant now)
                 return;
         uint32_t count = instant_reached(now, a->keep_until) || vip_is_lease_expired(a, now)
                                  ? 0
-                                 : count_connections(a, now, a->kept);
+                                 : count_connections(a, a->kept);
         if (count == 0 && !a->acquiring) {
                 (void)address_release(a); /* After an error, the filter blocks the address. */
                 return;
         }
         a->kept = count ? count : a->kept;
         address_schedule_task(a, VIP_TASK_COUNT_CONNECTIONS, instant_add(now, COUNT_INTERVAL));
+}
+
+void address_end_keeping(struct address *a, const char *why)
+{
+        record_failure(a, why, 0);
+        (void)address_release(a);
+}
+
+/* Stores the Internet checksum (RFC 1071) of the bytes from `from` to `to`, plus `sum`. */
+static void put_checksum(uint8_t *at, const uint8_t *from, const uint8_t *to, uint32_t sum)
+{
+        for (; from < to; from += 2)
+                sum += (uint32_t)from[0] << 8 | from[1];
+        while (sum >> 16)
+                sum = (sum & 0xffff) + (sum >> 16);
+        at[0] = (uint8_t)(~sum >> 8);
+        at[1] = (uint8_t)~sum;
+}
+
+/* Sends the owner a TCP acknowledgment from this node's own address, as a client of a kept connection would. The
+ * owner has no such connection, so its filter sends a copy back, with a source address that is not the owner's. */
+static void send_probe(const struct address *a, const struct ip *own)
+{
+        enum { TCP_SIZE = 20, TCP_CHECKSUM_AT = 16, IPV4_CHECKSUM_AT = 10 };
+        bool is_ipv4 = a->ip.family == AF_INET;
+        struct sockaddr_ll to = {.sll_family = AF_PACKET,
+                                 .sll_protocol = htons(is_ipv4 ? ETH_P_IP : ETH_P_IPV6),
+                                 .sll_ifindex = (int)a->ifindex,
+                                 .sll_halen = ETH_ALEN};
+        /* The IP headers up to the addresses, with a hop limit of 64. */
+        static const uint8_t ipv4[12] = {0x45, [3] = 20 + TCP_SIZE, [8] = 64, IPPROTO_TCP},
+                             ipv6[8] = {0x60, [5] = TCP_SIZE, IPPROTO_TCP, 64};
+        uint8_t packet[40 + TCP_SIZE];
+        struct writer w;
+
+        writer_init(&w, packet, sizeof(packet));
+        writer_put_bytes(&w, is_ipv4 ? ipv4 : ipv6, is_ipv4 ? sizeof(ipv4) : sizeof(ipv6));
+        const uint8_t *addresses = w.at;
+        writer_put_bytes(&w, own->bytes, ip_size(own));
+        writer_put_bytes(&w, a->ip.bytes, ip_size(own));
+        uint8_t *tcp = w.at;
+        writer_put_u16(&w, UINT16_MAX);
+        writer_put_u16(&w, a->kept_port); /* A firewall between the nodes admits this port. */
+        writer_put_bytes(&w, (const uint8_t[16]){[3] = 1, [7] = 1, TCP_SIZE << 2, 0x10 /* ACK */, 1}, 16);
+        put_checksum(tcp + TCP_CHECKSUM_AT, addresses, w.at, IPPROTO_TCP + TCP_SIZE);
+        if (is_ipv4)
+                put_checksum(packet + IPV4_CHECKSUM_AT, packet, tcp, 0);
+        memcpy(to.sll_addr, a->forwarding.owner.bytes, ETH_ALEN);
+        (void)sendto(a->manager->sender, packet, (size_t)(w.at - packet), 0, (struct sockaddr *)&to,
+                     sizeof(to));
+}
+
+void address_follow_owner(struct address *a, const struct address_owner *owner)
+{
+        struct forwarding_test *test = &a->forwarding;
+        struct ip own = vip_host_address_on_interface(a);
+
+        if (!mac_equal(test->owner, owner->mac)) {
+                /* Without an address of its own, this node cannot pose as a client. */
+                *test = (struct forwarding_test){.owner = owner->mac,
+                                                 .has_passed =
+                                                         ip_equal(&own, &(struct ip){.family = own.family})};
+                /* Once the owner has the address, it neither sends to this node nor accepts resets from it. */
+                if (owner->ip.family == a->ip.family &&
+                    tcp_reset_connections(&a->ip, &owner->ip,
+                                          instant_add(instant_now(), OWNER_RESET_TIME_MAX)) > 0)
+                        record_failure(a, "clients on the new node cannot keep their connections", 0);
+        }
+        /* Only the owner's heartbeats advance the test, so the connections outlast a failure of the owner. */
+        if (test->has_passed || !owner->has_started ||
+            instant_before(owner->heard, instant_add(test->probed_at, PROBE_INTERVAL)))
+                return;
+        test->has_passed = lease_gate_has_copy_arrived(a->manager->gate, &a->ip, owner->mac);
+        test->probed_at = instant_now();
+        if (!test->has_passed && test->probes++ == PROBES_MAX)
+                address_end_keeping(
+                        a,
+                        "the packets that the new node forwards do not arrive; the switch might filter source addresses");
+        else if (!test->has_passed)
+                send_probe(a, &own);
+}
+
+void vip_leave_kept_connections(struct vip_manager *manager)
+{
+        for (struct address *a = manager->first; a; a = a->next)
+                a->kept = 0;
+}
+
+void vip_expect_keepers(struct vip_manager *manager, const struct ip *ip)
+{
+        (void)lease_gate_set_keepers(manager->gate, ip, 0, &(struct mac){{0}}, 1);
 }
 
 void vip_end_all_keeping(struct vip_manager *manager)
@@ -104,7 +206,7 @@ void address_set_keepers(struct address *a, const struct mac *keeper, size_t cou
         a->has_keepers = count > 0;
         int error = lease_gate_set_keepers(a->manager->gate, &a->ip, a->ifindex, keeper, count);
         if (error)
-                record_error(a, "cannot forward to the former nodes", error);
+                record_failure(a, "cannot forward to the former nodes", error);
 }
 
 struct mac address_interface_mac(const struct address *a)

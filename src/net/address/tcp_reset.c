@@ -30,7 +30,9 @@ static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "
 struct reset_context {
         struct mnl_socket *list;
         struct mnl_socket *destroy; /* NULL if the connections are only counted. */
+        const struct ip *peer;      /* NULL for all peers. */
         uint32_t states;
+        uint16_t port; /* The local port of the last connection. */
         int closed;
         bool done;
         int error;
@@ -88,6 +90,13 @@ static int request_socket_dump(struct mnl_socket *list, uint8_t family, const st
         return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
 }
 
+static bool has_peer(const struct inet_diag_msg *found, const struct ip *peer)
+{
+        bool is_mapped = found->idiag_family != peer->family; /* ::ffff:a.b.c.d */
+
+        return memcmp(&found->id.idiag_dst[is_mapped ? 3 : 0], peer->bytes, ip_size(peer)) == 0;
+}
+
 /* Closes the connections listed in one sock_diag reply. All SOCK_DESTROY requests are passed in one system
  * call, which returns when the kernel has sent all TCP resets. */
 static void destroy_listed_sockets(struct reset_context *context, const char *reply, int left)
@@ -101,8 +110,10 @@ static void destroy_listed_sockets(struct reset_context *context, const char *re
                 if (m->nlmsg_type == NLMSG_ERROR)
                         context->error = ((const struct nlmsgerr *)mnl_nlmsg_get_payload(m))->error;
                 context->done = context->done || m->nlmsg_type == NLMSG_ERROR || m->nlmsg_type == NLMSG_DONE;
-                if (m->nlmsg_type != SOCK_DIAG_BY_FAMILY)
+                if (m->nlmsg_type != SOCK_DIAG_BY_FAMILY ||
+                    (context->peer && !has_peer(found, context->peer)))
                         continue;
+                context->port = ntohs(found->id.idiag_sport);
                 struct nlmsghdr *order = mnl_nlmsg_put_header(orders + size);
                 struct inet_diag_req_v2 *r = put_sock_diag_request(order, SOCK_DESTROY, 0);
                 r->sdiag_family = found->idiag_family;
@@ -124,7 +135,7 @@ static void reset_family_connections(struct reset_context *context, uint8_t fami
                 context->list ? request_socket_dump(context->list, family, local, context->states) : -errno;
         context->done = false;
         while (context->error == 0 && !context->done &&
-               !(instant_reached(instant_now(), until) && (context->destroy || context->closed))) {
+               (context->destroy ? instant_before(instant_now(), until) : context->closed < TCP_COUNT_MAX)) {
                 ssize_t size = mnl_socket_recvfrom(context->list, reply, sizeof(reply));
                 if (size == -1 && errno != EINTR)
                         context->error = -errno;
@@ -144,9 +155,9 @@ static int visit_connections(struct reset_context *context, const struct ip *loc
         return context->closed == 0 ? context->error : context->closed;
 }
 
-int tcp_reset_connections(const struct ip *local, instant until)
+int tcp_reset_connections(const struct ip *local, const struct ip *peer, instant until)
 {
-        struct reset_context s = {.destroy = open_socket(), .states = CONNECTED_TCP_STATES};
+        struct reset_context s = {.destroy = open_socket(), .peer = peer, .states = CONNECTED_TCP_STATES};
 
         if (!s.destroy)
                 return -errno;
@@ -155,10 +166,13 @@ int tcp_reset_connections(const struct ip *local, instant until)
         return s.error ? s.error : closed;
 }
 
-int tcp_count_connections(const struct ip *local, instant until)
+int tcp_count_connections(const struct ip *local, uint16_t *ret_port)
 {
-        return visit_connections(&(struct reset_context){.states = CONNECTED_TCP_STATES | 1u << TCP_SYN_RECV},
-                                 local, until);
+        struct reset_context s = {.states = CONNECTED_TCP_STATES | 1u << TCP_SYN_RECV};
+        int count = visit_connections(&s, local, INSTANT_NEVER);
+
+        *ret_port = s.port;
+        return count < TCP_COUNT_MAX ? count : TCP_COUNT_MAX;
 }
 
 /* Asks the kernel to close a connection that cannot exist. The error ENOENT shows that the kernel supports

@@ -167,18 +167,39 @@ void address_announce(struct address *a);
 int address_release(struct address *a);
 
 /* Gives up the address, but keeps its established TCP connections until they end, `until` is reached or the
- * lease expires. The address is then released. It can also be acquired or released earlier. Returns false, and
- * leaves the address held, if it has no connection or the lease filter is not in effect. */
+ * lease expires. The address is then released. It can also be acquired or released earlier. The address must be
+ * held, or have been left by vip_leave_kept_connections(). Returns false if it has no connection or the lease
+ * filter is not in effect; the caller must then release it. */
 bool address_keep_connections(struct address *a, instant until);
+/* Resets the kept connections and releases the address. `why` becomes an obstacle. */
+void address_end_keeping(struct address *a, const char *why);
+
+/* The node to which an address with kept connections has moved. */
+struct address_owner {
+        struct mac mac;
+        struct ip ip; /* Its own address on that network; the family is 0 if it is unknown. */
+        bool has_started;
+        instant heard; /* The arrival of its last heartbeat. */
+};
+
+/* Resets the kept connections that cannot continue with this owner: its own ones, or all if it does not forward
+ * their packets. Call this after each heartbeat. */
+void address_follow_owner(struct address *a, const struct address_owner *owner);
+/* Leaves the addresses with kept connections in the kernel, for the next haven-core. */
+void vip_leave_kept_connections(struct vip_manager *manager);
+/* Makes a new lease filter spare the connections that other nodes may keep, until address_set_keepers(). */
+void vip_expect_keepers(struct vip_manager *manager, const struct ip *ip);
 /* Returns true, with the reason in `text`, if this node cannot keep or forward connections, or has just failed
  * to. */
 bool address_find_keep_obstacle(const struct address *a, char *text, size_t size);
-/* Returns the number of connections that are still kept, which is a lower bound if it is large. */
+/* Returns the number of connections that are still kept, at most TCP_COUNT_MAX. */
 uint32_t address_kept_connections(const struct address *a);
 /* Sets the MAC addresses of the other nodes that keep connections of the address. */
 void address_set_keepers(struct address *a, const struct mac *keeper, size_t count);
 /* Returns the MAC address of the interface, or zeros while it is unknown. */
 struct mac address_interface_mac(const struct address *a);
+/* Returns the node's own address on the interface of `a`, or the unspecified address. */
+struct ip vip_host_address_on_interface(const struct address *a);
 
 enum address_state address_state(const struct address *a);
 bool address_has_carrier(const struct address *a);

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
+#include "net/address/tcp_reset.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/json_result.h"
 
@@ -139,7 +140,8 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
                 return report_node_state(GOAL_PENDING, n, text);
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
                 if (text_has_word(g->kept_on, n->name)) {
-                        text_format(text, GOAL_TEXT_SIZE, "%s: waiting for %u %s on %s to end", g->name,
+                        text_format(text, GOAL_TEXT_SIZE, "%s: waiting for %s%u %s on %s to end", g->name,
+                                    g->kept_connections >= TCP_COUNT_MAX ? "at least " : "",
                                     g->kept_connections,
                                     g->kept_connections == 1 ? "connection" : "connections", g->kept_on);
                         goal->has_progress = true;

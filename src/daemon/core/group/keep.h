@@ -5,6 +5,10 @@
 #include "daemon/core/core.h"
 
 /* Reports the connections that this node keeps of the group, and tells its addresses which other nodes keep
- * some. Call this before the group starts, before its release is reported, and once a second. */
+ * some. Call this before the group starts, before its release is reported, and after each event. */
 void core_keep_update(struct core *core, int group);
+/* Tells the engine for how long the stop in `a` keeps connections. */
+void core_keep_prepare_stop(struct core *core, const struct cluster_action *a);
+/* Call this at startup, before the new lease filter is attached. */
+void core_keep_expect_keepers(struct core *core);
 void core_keep_raise_problems(struct core *core, const struct problem_sink *to);

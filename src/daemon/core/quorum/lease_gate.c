@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "daemon/core/group/keep.h"
 #include "daemon/core/quorum/quorum.h"
 
 #include <stdio.h>
@@ -54,6 +55,8 @@ void core_lease_gate_configure(struct core *core, const struct config *old)
         vip_gate_set_required(core->vip_manager, policy == LEASE_GATE_POLICY_REQUIRE);
         core->lease_gate_error[0] = '\0';
         if (policy != LEASE_GATE_POLICY_OFF && open_lease_gate(core)) {
+                if (!old)
+                        core_keep_expect_keepers(core);
                 vip_gate_attach_all(core->vip_manager);
                 return;
         }

@@ -92,11 +92,7 @@ static __always_inline bool does_mode_block(struct __sk_buff *skb, const struct 
         switch (e->mode) {
         case GATE_LEASED: return bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns;
         case GATE_KEEPING:
-                /* Packets that this host routes to or from the new owner are not its own. */
-                if (direction == EGRESS && skb->ingress_ifindex != 0 && packet_class == CLASS_TRAFFIC)
-                        return false;
-                return packet_class == CLASS_DISCOVERY ||
-                       bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns ||
+                return bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns ||
                        bpf_ktime_get_boot_ns() >= e->until_ns;
         case GATE_REAL_SERVER:
                 if (packet_class == CLASS_TRAFFIC)
@@ -119,16 +115,16 @@ static __always_inline bool is_address_blocked(struct __sk_buff *skb, const stru
 
         if (!e)
                 return false;
-        if (e->mode == GATE_KEEPING && direction == EGRESS && replace_source_of_solicitation(skb, key))
-                return false;
         if (does_mode_block(skb, e, direction, packet_class))
                 return true;
-        if (!e->has_handover || packet_class != CLASS_TRAFFIC)
-                return false;
+        struct gate_handover *h = e->has_handover ? bpf_map_lookup_elem(&gate_handovers, key) : NULL;
+        if (!h)
+                return e->mode == GATE_KEEPING;
         if (e->mode == GATE_KEEPING)
-                return !is_of_kept_connection(skb, direction);
-        return e->mode == GATE_LEASED &&
-               (direction == INGRESS ? forward_to_keepers(skb, key) : is_reset_of_unknown_connection(skb));
+                return !(direction == EGRESS && replace_source_of_solicitation(skb, h)) &&
+                       !may_pass_keeper(skb, h, direction, packet_class);
+        return e->mode == GATE_LEASED && packet_class == CLASS_TRAFFIC &&
+               (direction == INGRESS ? !copy_to_keepers(skb, h) : is_reset_of_unknown_connection(skb, h));
 }
 
 /* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */

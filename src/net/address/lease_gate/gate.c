@@ -176,8 +176,22 @@ int lease_gate_set_keepers(struct lease_gate *g, const struct ip *ip, unsigned i
         if (r < 0 || bpf_map_lookup_elem(g->addresses, &key, &entry) != 0 || entry.mode != GATE_LEASED)
                 return r;
         entry.has_handover = count > 0;
-        r = set_address_entry(g, ip, &entry);
-        return r == 0 && count > GATE_KEEPERS_MAX ? -E2BIG : r;
+        return set_address_entry(g, ip, &entry);
+}
+
+bool lease_gate_has_copy_arrived(struct lease_gate *g, const struct ip *ip, struct mac owner)
+{
+        const struct gate_key key = ip_to_key(ip);
+        struct gate_handover h;
+
+        if (bpf_map_lookup_elem(g->handovers, &key, &h) != 0)
+                return false;
+        if (memcmp(h.owner, owner.bytes, sizeof(h.owner)) == 0)
+                return h.has_copy_arrived;
+        memcpy(h.owner, owner.bytes, sizeof(h.owner));
+        h.has_copy_arrived = false;
+        (void)set_handover(g, ip, &h);
+        return false;
 }
 
 void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served)

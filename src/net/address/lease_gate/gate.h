@@ -44,10 +44,12 @@ int lease_gate_add_address(struct lease_gate *g, const struct ip *ip, uint8_t pr
  * (keep.bpf.h). `own` is this node's address on the interface. Returns 0 or a negative errno. */
 int lease_gate_keep_connections(struct lease_gate *g, const struct ip *ip, uint8_t prefix, unsigned ifindex,
                                 const struct ip *own, instant until);
-/* Sets the nodes to which the segments of unknown connections are sent while the address is leased. Returns 0 or
- * a negative errno. */
+/* Sets the nodes to which the segments of unknown connections are sent while the address is leased. Only the
+ * first GATE_KEEPERS_MAX are used. Returns 0 or a negative errno. */
 int lease_gate_set_keepers(struct lease_gate *g, const struct ip *ip, unsigned ifindex,
                            const struct mac *keeper, size_t count);
+/* Returns true if a packet for the kept address has arrived from `owner` since the first call with that owner. */
+bool lease_gate_has_copy_arrived(struct lease_gate *g, const struct ip *ip, struct mac owner);
 /* lease_gate_mark_removed() records that the address has been removed from the kernel. For
  * GATE_REMOVED_LINGER_S more seconds, the filter drops packets that this host still sends from the address;
  * all other traffic passes. `served` means that the address stays configured because this node is a real

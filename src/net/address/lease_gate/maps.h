@@ -45,12 +45,15 @@ enum gate_mode {
 
 /* What the filter needs for an address whose connections this node or other nodes keep (keep.bpf.h). */
 struct gate_handover {
-        __u32 ifindex; /* The interface of the address. */
+        __u32 ifindex; /* The interface of the address, or 0 until a restarted haven-core knows the keepers. */
         struct gate_key
                 own; /* For GATE_KEEPING: this node's own address there, or the unspecified address. */
         /* For GATE_LEASED: the MAC addresses of the nodes that keep connections. */
         __u32 keeper_count;
         __u8 keeper[GATE_KEEPERS_MAX][6];
+        /* For GATE_KEEPING: the owner's MAC address, and whether the filter has seen a packet from there. */
+        __u8 owner[6];
+        __u8 has_copy_arrived;
 };
 
 struct gate_entry {

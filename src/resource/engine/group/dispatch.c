@@ -28,6 +28,10 @@ void resource_group_keep_connections(struct resource_group *g, span time)
         for (size_t i = 0; time.us == 0 && i < g->count; i++)
                 if (kept_connections(g->resource[i]))
                         (void)address_release(resource_get_address(g->resource[i]));
+        /* A restarted haven-core adopts the warm resources, which a return of the group would otherwise restart. */
+        for (size_t i = 0; time.us && i < g->count; i++)
+                if (g->resource[i]->config.warm && g->resource[i]->state == RESOURCE_UNKNOWN)
+                        resource_probe(g->resource[i], false);
 }
 
 static void renew_resource_lease(struct resource *r)
