@@ -244,8 +244,7 @@ name that is not printable UTF-8, *path* has a printable form and *path_hex* the
 A planned move loses no files, whether by *haven move*, failback, *haven standby* or stopping havend:
 
 . The primary serves until the target has all changes that were known at the beginning. After *start-timeout* or one minute, whichever is
-  shorter, *haven move* reports a failure, but the group still moves when the target has caught up, unless you run *haven clear*. In standby
-  or at shutdown, the primary proceeds instead.
+  shorter, *haven move* fails, and the group stays. In standby or at shutdown, the primary proceeds instead.
 . The primary stops the group, scans the whole directory, and sends the remaining changes, including files that were too busy to read.
 . A replica that has all of these changes starts the group; *loss* does not apply. If there is none, the group starts on the former primary
   again, or waits for it.
