@@ -49,8 +49,8 @@ Each server runs one operation at a time. If you interrupt the command, the curr
 
 *restart* _GROUP_ [_NODE_]
 	Restarts the server on _NODE_, or all servers in turn, after checking the configuration of each. haven restarts the replicas one by one,
-	switches over, and restarts the former primary. Naming the primary as _NODE_ also causes that switchover. When a synchronous replica
-	stops, commits block for about the failure timeout.
+	switches over, waits for the group's checks, and restarts the former primary. Naming the primary as _NODE_ also causes that switchover.
+	When a synchronous replica stops, commits block for about the failure timeout.
 
 	If you have lowered a limit such as PostgreSQL's *max_connections*, the replicas restart a second time; see *haven-postgresql*(5).
 

@@ -4,6 +4,9 @@
 
 #include "base/cleanup.h"
 #include "base/io.h"
+#include "base/path.h"
+#include "state/daemon_status.h"
+#include "state/paths.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -17,6 +20,19 @@
 /* Maximum size of the input buffer, and thus of a response line. The largest possible status is several times
  * smaller. */
 #define INPUT_BUFFER_SIZE_MAX (16 * 1024 * 1024)
+
+int connection_open(struct control_connection *ret_connection, const char *path, span timeout)
+{
+        auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int error = fd == -1 ? errno : havend_connect(fd, path, timeout);
+        const char *slash = strrchr(path, '/');
+        const char *view = PATH_FORMAT("%.*s%s", slash ? (int)(slash - path) + 1 : 0, path, PATH_VIEW_SOCKET);
+
+        if (error == EACCES && havend_connect(fd, view, timeout) == 0)
+                error = 0;
+        *ret_connection = (struct control_connection){.fd = error ? -1 : take_fd(&fd)};
+        return error;
+}
 
 void connection_close(struct control_connection *c)
 {

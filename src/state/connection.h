@@ -1,10 +1,14 @@
 /* A client's connection to havend's control socket: a blocking socket that carries JSON lines in both
- * directions. `haven`, haven-admin and haven-ldirectord use it. The client zeroes the struct, creates the
- * socket in `fd`, and connects it with havend_connect() (daemon_status.h). */
+ * directions. `haven`, haven-admin and haven-ldirectord use it. */
 #pragma once
+
+#include "base/instant.h"
 
 #include <jansson.h>
 #include <stdbool.h>
+
+/* Time allowed for a new haven-core to start listening after a restart or upgrade. */
+#define CORE_RESTART_TIMEOUT span_s(2)
 
 struct control_connection {
         int fd; /* -1 if not connected */
@@ -13,6 +17,9 @@ struct control_connection {
         size_t capacity;
 };
 
+/* Connects to havend as havend_connect() does (daemon_status.h). A user who may not use the control socket gets
+ * the read-only socket, on which havend answers queries and refuses commands. Returns 0 or a positive errno. */
+int connection_open(struct control_connection *ret_connection, const char *path, span timeout);
 /* Closes the socket, if there is one, and frees the input buffer. */
 void connection_close(struct control_connection *c);
 

@@ -6,10 +6,10 @@
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "state/connection.h"
-#include "state/daemon_status.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -95,12 +95,8 @@ static bool is_unknown_command(const json_t *response)
 
 json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE])
 {
-        char path[PATH_SIZE];
-        struct control_connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-        int error = c.fd == -1 ? errno : -path_join(run_dir, PATH_SOCKET, path);
-
-        if (!error)
-                error = havend_connect(c.fd, path, span_s(10));
+        struct control_connection c;
+        int error = connection_open(&c, PATH_FORMAT("%s/%s", run_dir, PATH_SOCKET), span_s(10));
         json_t *response = error ? NULL : connection_request(&c, json_incref(request), RESPONSE_TIMEOUT_S);
         json_decref(request);
         connection_close(&c);

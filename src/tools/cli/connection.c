@@ -7,6 +7,7 @@
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "state/daemon_status.h"
@@ -17,34 +18,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
-/* Time allowed for a new haven-core to start listening after a restart or upgrade. */
-#define CORE_RESTART_TIMEOUT span_s(2)
 /* How long cli_connection_reconnect() keeps trying before it concludes that havend has exited rather than
  * restarted. */
 #define RECONNECT_TIMEOUT span_s(5)
-
-/* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
- * long. */
-static bool build_sibling_path(const char *path, const char *name, char *sibling, size_t size)
-{
-        const char *slash = strrchr(path, '/');
-
-        return text_format(sibling, size, "%.*s%s", slash ? (int)(slash - path) + 1 : 0, path, name) <
-               size - 1;
-}
 
 /* Adds a hint if a witness has its socket on this machine, because the operator may have logged in to the
  * witness instead of a node. */
 static void print_witness_hint(const char *path)
 {
-        char witness[sizeof(((struct sockaddr_un *)0)->sun_path)];
+        const char *slash = strrchr(path, '/');
+        const char *witness =
+                PATH_FORMAT("%.*s%s", slash ? (int)(slash - path) + 1 : 0, path, PATH_WITNESS_SOCKET);
 
-        if (build_sibling_path(path, PATH_WITNESS_SOCKET, witness, sizeof(witness)) &&
-            access(witness, F_OK) == 0)
+        if (access(witness, F_OK) == 0)
                 fprintf(stderr, "; to query the witness on this machine, run 'haven -s %s status'", witness);
 }
 
@@ -88,27 +76,11 @@ static enum cli_status report_connect_failure(const char *path, int error)
         }
 }
 
-static int connect_to_daemon(int fd, const char *path)
-{
-        /* A user who may not use the control socket falls back to the read-only socket, on which havend
-         * answers queries and refuses commands. */
-        char view[sizeof(((struct sockaddr_un *)0)->sun_path)];
-        int error = havend_connect(fd, path, CORE_RESTART_TIMEOUT);
-
-        if (error != EACCES || !build_sibling_path(path, PATH_VIEW_SOCKET, view, sizeof(view)))
-                return error;
-        return havend_connect(fd, view, CORE_RESTART_TIMEOUT) == 0 ? 0 : EACCES;
-}
-
 enum cli_status cli_connection_open(struct control_connection *c, const char *path, bool quiet)
 {
-        *c = (struct control_connection){.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-        int error = c->fd == -1 ? errno : connect_to_daemon(c->fd, path);
+        int error = connection_open(c, path, CORE_RESTART_TIMEOUT);
 
-        if (!error)
-                return CLI_OK;
-        cleanup_close(&c->fd);
-        return quiet ? CLI_NO_DAEMON : report_connect_failure(path, error);
+        return !error ? CLI_OK : quiet ? CLI_NO_DAEMON : report_connect_failure(path, error);
 }
 
 enum cli_status cli_connection_reconnect(struct control_connection *c, const char *path)
@@ -206,7 +178,7 @@ static bool is_read_only_request(const json_t *request)
         return text_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
 
-enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
+enum cli_status cli_exchange(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
 {
         struct control_connection c;
         json_auto_t *answer = NULL;
@@ -236,12 +208,19 @@ enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, 
                 return cli_fail(
                         "invalid response on %s; check that this path is the control socket of havend",
                         socket);
-        if (!answer)
-                return cli_report_connection_error(error, timeout_s);
-        if (!json_get_bool(answer, "ok"))
-                return cli_report_refusal(answer);
         *ret_answer = json_incref(answer);
-        return CLI_OK;
+        return answer ? CLI_OK : cli_report_connection_error(error, timeout_s);
+}
+
+enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
+{
+        json_auto_t *answer = NULL;
+        enum cli_status status = cli_exchange(socket, request, timeout_s, &answer);
+
+        if (answer && !json_get_bool(answer, "ok"))
+                status = cli_report_refusal(answer);
+        *ret_answer = status == CLI_OK ? json_incref(answer) : NULL;
+        return status;
 }
 
 enum cli_status cli_query(const char *socket, const char *name, json_t **ret_answer)

@@ -26,6 +26,8 @@ enum cli_status cli_report_connection_error(int error, int timeout_s);
  * a NULL request is reported as that error. */
 enum cli_status cli_request(const char *socket, json_t *request, int timeout_s, json_t **ret_answer);
 
+/* Like cli_request(), but leaves a refusal to the caller. */
+enum cli_status cli_exchange(const char *socket, json_t *request, int timeout_s, json_t **ret_answer);
 /* Calls cli_request() for a query without arguments, such as "status". */
 enum cli_status cli_query(const char *socket, const char *name, json_t **ret_answer);
 /* Calls cli_request() for a command whose response is not needed. */

@@ -1,42 +1,34 @@
-/* Waits until the cluster reaches a state (struct goal), for `haven wait` and for commands with --wait. */
+/* Waits until the cluster reaches a state (goal.h). */
 #include "tools/cli/goal.h"
 
 #include "api/view_json.h"
 #include "base/cleanup.h"
-#include "base/duration.h"
 #include "base/json.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "net/address/tcp_reset.h"
-#include "tools/cli/connection.h"
-#include "tools/cli/json_result.h"
+#include "state/connection.h"
 
-#include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* --- Evaluating a status, without I/O --- */
 
-static enum goal_state report_goal_state(enum goal_state state, const char *text, char *to)
-{
-        text_copy(to, GOAL_TEXT_SIZE, text);
-        return state;
-}
+/* Describes the state in `text`, and yields the state. */
+#define REPORT_STATE(state, text, ...) (text_format(text, GOAL_TEXT_SIZE, __VA_ARGS__), (state))
 
 static enum goal_state report_group_state(enum goal_state state, const struct view_group *g, char *text)
 {
-        text_format(text, GOAL_TEXT_SIZE, "%s is %s%s%s%s%s", g->name, g->state, g->node[0] ? " on " : "",
-                    g->node, g->text[0] ? ": " : "", g->text);
-        return state;
+        return REPORT_STATE(state, text, "%s is %s%s%s%s%s", g->name, g->state, g->node[0] ? " on " : "",
+                            g->node, g->text[0] ? ": " : "", g->text);
 }
 
 static enum goal_state report_node_state(enum goal_state state, const struct view_node *n, char *text)
 {
-        text_format(text, GOAL_TEXT_SIZE, "%s is %s%s%s%s", n->name,
-                    text_has_word("standby", n->state) ? "in " : "", n->state, n->text[0] ? ": " : "",
-                    n->text);
-        return state;
+        return REPORT_STATE(state, text, "%s is %s%s%s%s", n->name,
+                            text_has_word("standby", n->state) ? "in " : "", n->state, n->text[0] ? ": " : "",
+                            n->text);
 }
 
 /* Returns true if maintenance mode keeps the group from moving. Maintenance of a single resource does not. */
@@ -47,10 +39,9 @@ static bool is_in_maintenance(const struct view *v, const struct view_group *g)
 
 static enum goal_state report_in_maintenance(const struct view_group *g, char *text)
 {
-        text_format(text, GOAL_TEXT_SIZE,
-                    "%s is %s and is left as it is until maintenance ends; see 'haven status'", g->name,
-                    g->state);
-        return GOAL_NEEDS_OPERATOR;
+        return REPORT_STATE(GOAL_NEEDS_OPERATOR, text,
+                            "%s is %s and is left as it is until maintenance ends; see 'haven status'",
+                            g->name, g->state);
 }
 
 static bool is_group_in_transition(const struct view_group *g)
@@ -96,8 +87,7 @@ static enum goal_state evaluate_group_stopped(const struct view *v, const struct
         if (!unassigned)
                 return report_group_state(
                         text_has_word("stop-failed", g->code) ? GOAL_NEEDS_OPERATOR : GOAL_PENDING, g, text);
-        text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, g->running_on);
-        return GOAL_PENDING;
+        return REPORT_STATE(GOAL_PENDING, text, "%s has not finished stopping on %s", g->name, g->running_on);
 }
 
 static void record_groups_on_node(struct goal *goal, const struct view *v)
@@ -117,6 +107,67 @@ static enum goal_state evaluate_service(struct goal *goal, const struct view *v,
         }
         goal->needs_undo = true;
         return GOAL_FAILED;
+}
+
+void goal_record_former_node(struct goal *goal, const struct view_group *g)
+{
+        text_copy(goal->former, sizeof(goal->former), g->node);
+        if (strcmp(g->state, "started") == 0)
+                service_watch_add(&goal->watch, g, false);
+}
+
+/* Describes a group that is neither starting nor stopping, and has not reached the target of its move. If the
+ * target stops responding, for example, the cluster gives the group back and drops the move request. */
+static enum goal_state evaluate_resting_move(const struct goal *goal, const struct view_group *g, char *text)
+{
+        if (!goal->was_assigned && text_has_word("group node", g->maintenance))
+                return REPORT_STATE(GOAL_NEEDS_OPERATOR, text,
+                                    "%s will move when its maintenance ends; see 'haven status'", g->name);
+        if (strcmp(g->state, "started") != 0)
+                return REPORT_STATE(GOAL_NEEDS_OPERATOR, text, "%s is %s: %s", g->name, g->state,
+                                    g->text[0] ? g->text : "see 'haven events' for the cause");
+        if (goal->was_assigned)
+                return REPORT_STATE(
+                        GOAL_NEEDS_OPERATOR, text,
+                        "%s is back on %s because %s did not take it over; see 'haven events' for the cause",
+                        g->name, g->node, goal->node ? goal->node : "the other node");
+        if (strcmp(g->placement, "automatic") == 0)
+                return REPORT_STATE(
+                        GOAL_NEEDS_OPERATOR, text,
+                        "%s stays on %s because the move was canceled; see 'haven events --all %s' for the cause",
+                        g->name, g->node, g->name);
+        return report_group_state(GOAL_PENDING, g, text);
+}
+
+static enum goal_state evaluate_group_moved(struct goal *goal, const struct view *v,
+                                            const struct view_group *g, char *text)
+{
+        enum service_state service = service_watch_evaluate(&goal->watch, v, text);
+        bool is_assigned = g->node[0] && (goal->node ? strcmp(g->node, goal->node) == 0
+                                                     : strcmp(g->node, goal->former) != 0);
+        bool has_arrived = is_assigned && strcmp(g->state, "started") == 0;
+
+        if (has_arrived && service == SERVICE_VERIFIED)
+                return GOAL_REACHED;
+        goal->was_assigned |= is_assigned;
+        goal->needs_undo = service == SERVICE_FAILED && service_node_is_eligible(g, goal->former) &&
+                           strcmp(g->code, "stop-failed") != 0;
+        if (v->maintenance)
+                return REPORT_STATE(GOAL_FAILED, text,
+                                    "%s will move when maintenance ends ('haven maintenance off')", g->name);
+        if (goal->node && text_has_word(g->failed_on, goal->node))
+                return REPORT_STATE(
+                        GOAL_FAILED, text,
+                        "%s failed to start on %s; see 'haven events --all' for the cause, fix it, then run 'haven clear %s'",
+                        g->name, goal->node, g->name);
+        if (service == SERVICE_FAILED)
+                return REPORT_STATE(GOAL_FAILED, text,
+                                    "%s failed on the new node; see 'haven events --all %s' for the cause",
+                                    g->name, g->name);
+        if (has_arrived && service == SERVICE_PENDING)
+                return GOAL_PENDING;
+        return text_has_word("starting stopping", g->state) ? report_group_state(GOAL_PENDING, g, text)
+                                                            : evaluate_resting_move(goal, g, text);
 }
 
 /* Returns true and sets `text` if only an operator can make the group's switchover continue. */
@@ -156,8 +207,8 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
                         return report_group_state(GOAL_NEEDS_OPERATOR, g, text);
                 if (explain_waiting_switchover(v, g, text))
                         return GOAL_NEEDS_OPERATOR;
-                text_format(text, GOAL_TEXT_SIZE, "%s has not finished stopping on %s", g->name, n->name);
-                return GOAL_PENDING;
+                return REPORT_STATE(GOAL_PENDING, text, "%s has not finished stopping on %s", g->name,
+                                    n->name);
         }
         enum goal_state state =
                 goal->from_wait_option && !goal->forced ? evaluate_service(goal, v, text) : GOAL_REACHED;
@@ -170,9 +221,8 @@ static enum goal_state evaluate_node_standby(struct goal *goal, const struct vie
                                                           ? GOAL_NEEDS_OPERATOR
                                                           : GOAL_PENDING,
                                                   g, text);
-        text_format(text, GOAL_TEXT_SIZE, "%s is %s and runs no group", n->name,
-                    text_has_word("standby", n->state) ? "in standby" : n->state);
-        return GOAL_REACHED;
+        return REPORT_STATE(GOAL_REACHED, text, "%s is %s and runs no group", n->name,
+                            text_has_word("standby", n->state) ? "in standby" : n->state);
 }
 
 static enum goal_state evaluate_node_online(const struct goal *goal, const struct view *v,
@@ -190,35 +240,35 @@ static enum goal_state evaluate_node_online(const struct goal *goal, const struc
 static enum goal_state evaluate_cluster_healthy(const struct view *v, char *text)
 {
         if (text_has_word("ok", v->health))
-                return report_goal_state(GOAL_REACHED, "the cluster is healthy", text);
+                return REPORT_STATE(GOAL_REACHED, text, "the cluster is healthy");
         if (!v->health[0])
-                return report_goal_state(
-                        GOAL_INVALID,
-                        "the running havend is too old to report the health of the cluster; run 'haven restart'",
-                        text);
-        text_format(text, GOAL_TEXT_SIZE, "the health of the cluster is '%s'; see 'haven health'", v->health);
-        return GOAL_PENDING;
+                return REPORT_STATE(
+                        GOAL_INVALID, text,
+                        "the running havend is too old to report the health of the cluster; run 'haven restart'");
+        return REPORT_STATE(GOAL_PENDING, text, "the health of the cluster is '%s'; see 'haven health'",
+                            v->health);
 }
 
-/* Checks whether the cluster status `v` shows the awaited state `goal`. Writes to `text` a description of the
- * reached state, or of what is still missing. */
-static enum goal_state goal_evaluate(struct goal *goal, const struct view *v,
-                                     char text[static GOAL_TEXT_SIZE])
+enum goal_state goal_evaluate(struct goal *goal, const struct view *v)
 {
         const struct view_group *g = goal->group ? view_find_group(v, goal->group) : NULL;
         const struct view_node *n = goal->node ? view_find_node(v, goal->node) : NULL;
+        char *text = goal->text;
 
         if ((goal->group && !g) || (goal->node && !n)) {
                 bool group = goal->group && !g;
-                text_format(text, GOAL_TEXT_SIZE, "%s '%s' does not exist; see 'haven status'",
-                            group ? "group" : "node", group ? goal->group : goal->node);
-                return GOAL_INVALID;
+                return REPORT_STATE(GOAL_INVALID, text, "%s '%s' does not exist; see 'haven status'",
+                                    group ? "group" : "node", group ? goal->group : goal->node);
         }
-        goal->needs_undo = false;
+        goal->needs_undo = goal->has_progress = false;
+        if (goal->evaluate)
+                return goal->evaluate(goal, v);
+        if (g && goal->type == GOAL_GROUP_MOVED)
+                return evaluate_group_moved(goal, v, g, text);
         if (n && goal->type == GOAL_NODE_STANDBY)
                 record_groups_on_node(goal, v);
         if (!v->quorum_held) /* Without quorum, the rest of the status may be outdated. */
-                return report_goal_state(GOAL_PENDING, "this node has no quorum; see 'haven status'", text);
+                return REPORT_STATE(GOAL_PENDING, text, "this node has no quorum; see 'haven status'");
         if (goal->type == GOAL_SERVICE)
                 return evaluate_service(goal, v, text);
         if (g)
@@ -231,23 +281,15 @@ static enum goal_state goal_evaluate(struct goal *goal, const struct view *v,
                 return goal->type == GOAL_NODE_STANDBY ? evaluate_node_standby(goal, v, n, text)
                                                        : evaluate_node_online(goal, v, n, text);
         return goal->type == GOAL_HEALTHY ? evaluate_cluster_healthy(v, text)
-                                          : report_goal_state(GOAL_REACHED, "this node has quorum", text);
+                                          : REPORT_STATE(GOAL_REACHED, text, "this node has quorum");
 }
 
 /* --- Following the status updates --- */
 
-#define DEFAULT_TIMEOUT   span_s(600)
-#define PROGRESS_INTERVAL span_s(5)
-/* How long the awaited state must appear unreachable (GOAL_NEEDS_OPERATOR) before the wait fails. A group can
- * look stuck for a moment after a failure, before haven recovers it. */
-#define UNREACHABLE_GOAL_TIMEOUT span_s(2)
-/* `haven online --wait` returns only after the node has been online for this long with no group starting or
- * stopping on it. The delay is needed because groups begin to fail back shortly after the node comes
- * online. */
-#define FAILBACK_SETTLE_TIME span_ms(500)
-/* How long a failed command waits for its groups to return, only to report that. */
-#define RETURN_TIMEOUT span_s(120)
-#define RETRY_MS       100
+#define RETRY_MS         100
+#define POLL_INTERVAL_MS 50
+/* havend sends its subscribers a status every second. */
+#define RESPONSE_TIMEOUT span_s(5)
 
 struct goal_waiter {
         struct goal *goal;
@@ -255,35 +297,7 @@ struct goal_waiter {
         struct view *view;
         enum goal_state state;
         instant since; /* when `state` last changed */
-        bool connected;
-        char text[GOAL_TEXT_SIZE];
-        instant progress_due;
 };
-
-enum cli_status goal_parse_timeout(const struct command *command, const struct arguments *a,
-                                   span *ret_timeout)
-{
-        const char *text = a->value[OPTION_TIMEOUT];
-
-        *ret_timeout = DEFAULT_TIMEOUT;
-        if (text && strcmp(text, "0") == 0)
-                *ret_timeout = SPAN_ZERO;
-        else if (text && span_parse(text, ret_timeout) != 0)
-                return command_usage_error(command,
-                                           "--timeout: '%s' is not a duration such as 90s, 20m or 2h", text);
-        return CLI_OK;
-}
-
-enum goal_state goal_check_once(struct goal *goal, const char *socket, char text[static GOAL_TEXT_SIZE])
-{
-        json_auto_t *answer = cli_request_quietly(socket, "status");
-        auto_free struct view *v = config_xcalloc(1, sizeof(*v));
-
-        text_copy(text, GOAL_TEXT_SIZE, "havend did not report the status");
-        if (view_from_json(json_object_get(answer, "view"), v) == 0)
-                return goal_evaluate(goal, v, text);
-        return GOAL_PENDING;
-}
 
 static void set_goal_state(struct goal_waiter *w, enum goal_state state)
 {
@@ -292,47 +306,33 @@ static void set_goal_state(struct goal_waiter *w, enum goal_state state)
         w->state = state;
 }
 
-static void disconnect_waiter(struct goal_waiter *w)
-{
-        connection_close(&w->connection);
-        set_goal_state(w, GOAL_PENDING);
-        w->connected = false;
-}
-
-static void show_progress(struct goal_waiter *w)
-{
-        if (!w->goal->has_progress || instant_before(instant_now(), w->progress_due))
-                return;
-        fprintf(stderr, "%s\n", w->text);
-        w->progress_due = instant_add(instant_now(), PROGRESS_INTERVAL);
-}
-
 static void handle_status_line(struct goal_waiter *w, const json_t *line)
 {
+        const char *error = json_get_string(line, "error");
+
         if (view_from_json(json_object_get(line, "view"), w->view) == 0) {
-                w->goal->has_progress = false;
-                set_goal_state(w, goal_evaluate(w->goal, w->view, w->text));
-                show_progress(w);
+                set_goal_state(w, goal_evaluate(w->goal, w->view));
+                if (w->goal->on_progress)
+                        w->goal->on_progress(w->goal, w->view, w->state);
                 return;
         }
-        const char *error = json_get_string(line, "error");
-        text_copy(w->text, sizeof(w->text),
+        text_copy(w->goal->text, GOAL_TEXT_SIZE,
                   error[0] ? error
                            : "the response contains no status; check that the socket belongs to havend");
         set_goal_state(w, json_has_string(line, "code", "busy") ? GOAL_PENDING : GOAL_INVALID);
 }
 
-/* Waits at most `ms` milliseconds for status updates from havend, and checks each one against `w->goal`.
- * Returns true if at least one update arrived. */
-static bool receive_status_updates(struct goal_waiter *w, int ms)
+/* Waits briefly for status updates from havend, and evaluates each one. Returns true if one has arrived. */
+static bool receive_status_updates(struct goal_waiter *w)
 {
         struct pollfd input = {.fd = w->connection.fd, .events = POLLIN};
         bool bad, any = false;
 
-        if (poll(&input, 1, ms) != 1)
+        if (poll(&input, 1, RETRY_MS) != 1)
                 return false;
         if (connection_read_into_buffer(&w->connection) != 0) {
-                disconnect_waiter(w);
+                connection_close(&w->connection);
+                set_goal_state(w, GOAL_PENDING);
                 poll(NULL, 0, RETRY_MS);
                 return false;
         }
@@ -345,130 +345,58 @@ static bool receive_status_updates(struct goal_waiter *w, int ms)
         return any;
 }
 
-static bool has_state_lasted(const struct goal_waiter *w, span time)
-{
-        return instant_reached(instant_now(), instant_add(w->since, time));
-}
-
 static bool is_wait_finished(const struct goal_waiter *w)
 {
-        bool command = w->goal->from_wait_option;
+        span lasted = span_between(w->since, instant_now());
 
-        if (w->state == GOAL_REACHED)
-                return !command || w->goal->type != GOAL_NODE_ONLINE ||
-                       has_state_lasted(w, FAILBACK_SETTLE_TIME);
-        return w->state == GOAL_INVALID || w->state == GOAL_FAILED ||
-               (w->state == GOAL_NEEDS_OPERATOR && command && has_state_lasted(w, UNREACHABLE_GOAL_TIMEOUT));
+        if (w->state == GOAL_NEEDS_OPERATOR)
+                return w->goal->patience.us && lasted.us >= w->goal->patience.us;
+        return w->state == GOAL_REACHED ? lasted.us >= w->goal->settle.us : w->state != GOAL_PENDING;
 }
 
-/* Evaluates status updates until the goal is reached or cannot be reached. Returns false on a timeout. Even
- * with a very short timeout, the function waits for the first status if havend is running. */
-static bool follow_status_updates(struct goal_waiter *w, const char *socket, span timeout)
+/* A send error is ignored, because the next read reports it. */
+static void request_status(struct goal_waiter *w)
+{
+        connection_send(&w->connection, json_pack("{s:s}", "command", w->goal->polls ? "status" : "watch"));
+}
+
+static enum goal_state follow_status_updates(struct goal_waiter *w, const char *socket, span timeout)
 {
         instant end = instant_add(instant_now(), timeout),
-                first_end = instant_add(instant_now(), span_s(CLI_QUERY_TIMEOUT_S));
+                response_due = instant_add(instant_now(), RESPONSE_TIMEOUT);
         bool seen = false;
 
-        do {
-                if (!w->connected && cli_connection_open(&w->connection, socket, true) == CLI_OK) {
-                        w->connected = true;
-                        text_copy(w->text, sizeof(w->text), "havend does not respond");
-                        connection_send(&w->connection, json_pack("{s:s}", "command", "watch"));
+        for (;;) {
+                if (w->connection.fd == -1 &&
+                    connection_open(&w->connection, socket, CORE_RESTART_TIMEOUT) == 0) {
+                        text_copy(w->goal->text, GOAL_TEXT_SIZE, "havend does not respond");
+                        request_status(w);
                 }
-                seen |= receive_status_updates(w, RETRY_MS);
+                bool received = receive_status_updates(w);
                 if (is_wait_finished(w))
-                        return true;
-        } while (instant_before(instant_now(), end) ||
-                 (w->connected && !seen && instant_before(instant_now(), first_end)));
-        return w->state == GOAL_REACHED;
-}
-
-static enum cli_status report_timeout(struct goal_waiter *w, const char *socket, span timeout)
-{
-        char time[DURATION_TEXT_SIZE];
-
-        if (!w->connected) {
-                enum cli_status status = cli_connection_open(&w->connection, socket, false);
-                if (status != CLI_OK)
-                        return status;
+                        return w->state;
+                seen |= received;
+                response_due = received ? instant_add(instant_now(), RESPONSE_TIMEOUT) : response_due;
+                bool is_silent = instant_reached(instant_now(), response_due);
+                if (is_silent && w->goal->needs_daemon)
+                        return GOAL_NO_RESPONSE;
+                if (instant_reached(instant_now(), end) && (seen || is_silent || w->connection.fd == -1))
+                        return w->state == GOAL_REACHED ? GOAL_REACHED : GOAL_PENDING;
+                if (received && w->goal->polls) {
+                        poll(NULL, 0, POLL_INTERVAL_MS);
+                        request_status(w);
+                }
         }
-        cli_result_set("code", json_string("timeout"));
-        return cli_fail("timed out after %s: %s%s", duration_format(timeout, time), w->text,
-                        w->goal->from_wait_option ? "; the command stays in effect" : "");
 }
 
-enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout)
+enum goal_state goal_wait(struct goal *goal, const char *socket, span timeout)
 {
-        struct goal_waiter w = {.goal = goal,
-                                .connection.fd = -1,
-                                .view = calloc(1, sizeof(*w.view)),
-                                .state = GOAL_PENDING,
-                                .text = "havend does not respond"};
-        enum cli_status status = CLI_OK;
+        auto_free struct view *view = config_xcalloc(1, sizeof(*view));
+        struct goal_waiter w = {.goal = goal, .connection.fd = -1, .view = view, .state = GOAL_PENDING};
 
-        assert(w.view);
-        if (!follow_status_updates(&w, socket, timeout))
-                status = report_timeout(&w, socket, timeout);
-        else if (w.state == GOAL_REACHED)
-                printf("%s\n", w.text);
-        else
-                status = cli_fail("%s", w.text);
+        text_copy(goal->text, GOAL_TEXT_SIZE, "havend does not respond");
+        enum goal_state state = follow_status_updates(&w, socket, timeout);
+        goal->was_connected = w.connection.fd != -1;
         connection_close(&w.connection);
-        free(w.view);
-        return status;
-}
-
-void goal_wait_for_return(const struct service_watch *watch, const char *socket)
-{
-        struct goal goal = {.type = GOAL_SERVICE, .watch = *watch};
-
-        goal.watch.is_returning = true;
-        (void)goal_wait(&goal, socket, RETURN_TIMEOUT);
-}
-
-/* --- haven wait --- */
-
-static const struct {
-        const char *object, *state;
-        enum goal_type kind;
-} wait_conditions[] = {
-        {"quorum", NULL, GOAL_QUORUM},
-        {"healthy", NULL, GOAL_HEALTHY},
-        {"group", "started", GOAL_GROUP_STARTED},
-        {"group", "stopped", GOAL_GROUP_STOPPED},
-        {"node", "online", GOAL_NODE_ONLINE},
-        {"node", "standby", GOAL_NODE_STANDBY},
-        {"node", "offline", GOAL_NODE_OFFLINE},
-};
-
-static bool parse_goal(const struct arguments *a, struct goal *goal)
-{
-        for (size_t i = 0; i < ARRAY_SIZE(wait_conditions); i++) {
-                const char *state = wait_conditions[i].state;
-                if (strcmp(a->positional[0], wait_conditions[i].object) != 0 ||
-                    (state && (a->count < 3 || strcmp(a->positional[2], state) != 0)))
-                        continue;
-                goal->type = wait_conditions[i].kind;
-                if (!state)
-                        return a->count == 1;
-                *(strcmp(a->positional[0], "group") == 0 ? &goal->group : &goal->node) = a->positional[1];
-                if (goal->type != GOAL_GROUP_STARTED || a->count == 3)
-                        return a->count == 3;
-                goal->node = a->positional[a->count - 1];
-                return a->count == 5 && strcmp(a->positional[3], "on") == 0;
-        }
-        return false;
-}
-
-enum cli_status command_wait(const struct command *command, const struct arguments *a)
-{
-        struct goal goal = {0};
-        span timeout;
-
-        if (!parse_goal(a, &goal))
-                return command_usage_error(
-                        command,
-                        "expected 'group GROUP started [on NODE]', 'group GROUP stopped', 'node NODE online|standby|offline', 'quorum' or 'healthy'");
-        enum cli_status status = goal_parse_timeout(command, a, &timeout);
-        return status == CLI_OK ? goal_wait(&goal, a->socket, timeout) : status;
+        return state;
 }

@@ -1,18 +1,19 @@
-/* Polls the status of havend after a configuration change (verification.h). */
+/* Verifies the result of a configuration change (verification.h). */
 #include "tools/admin/change/verification.h"
 
 #include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/json.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
+#include "state/paths.h"
+#include "tools/cli/goal.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#define POLL_INTERVAL_US 50000
 /* A result must last for this long, in addition to three heartbeat intervals. The effects of the change on other
  * nodes take that long to appear in the status. */
 #define SETTLE_TIME span_ms(200)
@@ -62,12 +63,20 @@ static span time_limit(const struct config *c)
         return span_add(TIME_LIMIT_BASE, longest);
 }
 
+/* Waits across the restarts of haven-core that some changes cause. */
+static enum goal_state wait_for_goal(const char *run_dir, struct goal *goal, span limit)
+{
+        goal->polls = true;
+        return goal_wait(goal, PATH_FORMAT("%s/%s", run_dir, PATH_SOCKET), limit);
+}
+
 /* Asks havend to forget the failures of the groups that it does not retry. */
-static void clear_failed_groups(const char *run_dir, const struct service_watch *watch, const struct view *v)
+static void clear_failed_groups(const char *run_dir, const struct service_watch *watch)
 {
         char why[ADMIN_ERROR_SIZE];
+        auto_free struct view *v = admin_fetch_status(run_dir, why);
 
-        for (size_t i = 0; i < watch->count; i++) {
+        for (size_t i = 0; v && i < watch->count; i++) {
                 const struct view_group *g = view_find_group(v, watch->group[i].name);
                 if (g && strcmp(g->state, "started") != 0 &&
                     strcmp(g->failed_on, watch->group[i].failed_on) != 0)
@@ -76,35 +85,23 @@ static void clear_failed_groups(const char *run_dir, const struct service_watch 
         }
 }
 
+static void follow_heartbeat_interval(struct goal *goal, const struct view *v, enum goal_state state)
+{
+        goal->settle = span_add(SETTLE_TIME, span_us(3 * v->speed.heartbeat_us));
+        goal->patience = span_add(goal->settle, STALL_TIME);
+}
+
 bool admin_verify_groups(const char *run_dir, const struct config *c, const struct service_watch *watch,
                          char why[static ADMIN_ERROR_SIZE])
 {
-        instant since = instant_now(), end = instant_add(since, time_limit(c));
-        enum service_state state = SERVICE_PENDING;
-        span settle = SETTLE_TIME;
+        struct goal goal = {.type = GOAL_SERVICE, .watch = *watch, .on_progress = follow_heartbeat_interval};
+        instant end = instant_add(instant_now(), time_limit(c));
 
-        for (; watch->count > 0; usleep(POLL_INTERVAL_US)) {
-                auto_free struct view *v =
-                        admin_fetch_status(run_dir, why); /* haven-core restarts after some changes. */
-                enum service_state now =
-                        v && v->quorum_held ? service_watch_evaluate(watch, v, why) : SERVICE_PENDING;
-                if (v && !v->quorum_held)
-                        admin_fail(why, "this node has no quorum");
-                if (v)
-                        settle = span_add(SETTLE_TIME, span_us(3 * v->speed.heartbeat_us));
-                since = now == state ? since : instant_now();
-                state = now;
-                span lasted = span_between(since, instant_now());
-                bool stalled = state == SERVICE_STALLED && lasted.us >= span_add(settle, STALL_TIME).us;
-                if (stalled && watch->is_returning) {
-                        clear_failed_groups(run_dir, watch, v);
-                        since = instant_now();
-                }
-                if (state == SERVICE_VERIFIED && lasted.us >= settle.us)
-                        return true;
-                if (state == SERVICE_FAILED || (stalled && !watch->is_returning) ||
-                    instant_reached(instant_now(), end))
-                        return false;
+        while (watch->count > 0) {
+                enum goal_state state = wait_for_goal(run_dir, &goal, span_between(instant_now(), end));
+                if (state != GOAL_NEEDS_OPERATOR || !watch->is_returning)
+                        return state == GOAL_REACHED || admin_fail(why, "%s", goal.text);
+                clear_failed_groups(run_dir, watch);
         }
         return true;
 }
@@ -117,30 +114,29 @@ static bool has_offline_node(const struct view *v)
         return false;
 }
 
-bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[static ADMIN_ERROR_SIZE])
+static enum goal_state evaluate_arbiter(struct goal *goal, const struct view *v)
 {
+        const struct config *c = goal->user;
         const char *type = config_arbiter_type_name(c->arbiter.type);
         bool must_respond = c->arbiter.type == ARBITER_WITNESS || c->arbiter.type == ARBITER_DISK ||
                             c->arbiter.type == ARBITER_ETCD;
-        instant end = instant_add(instant_now(), span_add(ARBITER_TIME_LIMIT, span_multiply(c->dead, 4)));
-        instant since = instant_now();
+        bool works = v->quorum_held && strcmp(v->arbiter, type) == 0 &&
+                     (!v->arbiter_code[0] ||
+                      (strcmp(v->arbiter_code, "arbiter-changing") == 0 && has_offline_node(v)));
 
-        for (; instant_before(instant_now(), end); usleep(POLL_INTERVAL_US)) {
-                auto_free struct view *v = admin_fetch_status(run_dir, why);
-                bool works = v && v->quorum_held && strcmp(v->arbiter, type) == 0 &&
-                             (!v->arbiter_code[0] ||
-                              (strcmp(v->arbiter_code, "arbiter-changing") == 0 && has_offline_node(v)));
-                /* The status reports no fault of an arbiter that has not received its vote yet. */
-                if (works && must_respond && !has_offline_node(v))
-                        works = v->arbiter_age_us >= 0;
-                if (v && !works)
-                        admin_fail(why, "arbiter %s cannot vote: %s", type, v->arbiter_text);
-                if (!works)
-                        since = instant_now();
-                else if (span_between(since, instant_now()).us >= SETTLE_TIME.us)
-                        return true;
-        }
-        return false;
+        /* The status reports no fault of an arbiter that has not received its vote yet. */
+        if (works && must_respond && !has_offline_node(v))
+                works = v->arbiter_age_us >= 0;
+        text_format(goal->text, GOAL_TEXT_SIZE, "arbiter %s cannot vote: %s", type, v->arbiter_text);
+        return works ? GOAL_REACHED : GOAL_PENDING;
+}
+
+bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[static ADMIN_ERROR_SIZE])
+{
+        struct goal goal = {.settle = SETTLE_TIME, .evaluate = evaluate_arbiter, .user = (void *)c};
+        span limit = span_add(ARBITER_TIME_LIMIT, span_multiply(c->dead, 4));
+
+        return wait_for_goal(run_dir, &goal, limit) == GOAL_REACHED || admin_fail(why, "%s", goal.text);
 }
 
 void admin_append_failure_cause(const char *run_dir, int64_t since_us, const struct service_watch *watch,
@@ -165,29 +161,27 @@ void admin_append_failure_cause(const char *run_dir, int64_t since_us, const str
                 admin_fail(why, "%s\n  %s", why, cause);
 }
 
-static bool is_any_added_group_running(const char *run_dir, const struct config *old)
+static enum goal_state evaluate_added_groups_stopped(struct goal *goal, const struct view *v)
 {
-        char why[ADMIN_ERROR_SIZE];
-        auto_free struct view *v = admin_fetch_status(run_dir, why);
-        bool running = false;
+        const struct config *old = goal->user;
 
-        for (int i = 0; v && i < v->group_count; i++)
-                running |= config_find_group(old, v->group[i].name) < 0 &&
-                           (v->group[i].node[0] || v->group[i].running_on[0]);
-        return running;
+        for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
+                if (config_find_group(old, g->name) < 0 && (g->node[0] || g->running_on[0]))
+                        return GOAL_PENDING;
+        return GOAL_REACHED;
 }
 
 void admin_stop_added_groups(const char *run_dir, const struct config *old, const struct config *fresh)
 {
-        instant end = instant_add(instant_now(), time_limit(fresh));
+        struct goal goal = {
+                .needs_daemon = true, .evaluate = evaluate_added_groups_stopped, .user = (void *)old};
         char why[ADMIN_ERROR_SIZE];
 
         for (const struct config_group *g = fresh->group; g < fresh->group + fresh->group_count; g++)
                 if (config_find_group(old, g->name) < 0)
                         json_decref(admin_daemon_request(
                                 run_dir, json_pack("{s:s, s:s}", "command", "stop", "group", g->name), why));
-        while (is_any_added_group_running(run_dir, old) && instant_before(instant_now(), end))
-                usleep(POLL_INTERVAL_US);
+        (void)wait_for_goal(run_dir, &goal, time_limit(fresh));
 }
 
 /* --- Added groups --- */
@@ -213,54 +207,49 @@ void admin_start_added_groups(const struct admin_session *s, const struct config
         }
 }
 
-/* Copies the group's state from `status` to `entry`. `missing` is the reason to report if the status lacks
- * the group. */
-static void update_group_state(json_t *entry, const json_t *status, const char *missing)
+/* `g` is NULL if the group's state is unknown. */
+static void set_added_group_state(json_t *entry, const struct view_group *g, const char *why_unknown)
 {
-        const json_t *g = view_json_find(status, "groups", json_get_string(entry, "group"));
-        const char *state = g ? json_get_string(g, "state") : "unknown", *node = json_get_string(g, "node"),
-                   *reason = g ? json_get_string(g, "text") : missing;
+        const char *state = g ? g->state : "unknown", *node = g ? g->node : "",
+                   *reason = g ? g->text : why_unknown;
+
         json_object_set_new(entry, "state", json_string(state));
         json_object_set_new(entry, "text",
                             json_sprintf("%s%s%s%s%s", state, node[0] ? " on " : "", node,
                                          reason[0] ? ": " : "", reason));
 }
 
-static void wait_for_stable_group_states(const char *run_dir, json_t *added, span limit)
+static enum goal_state evaluate_added_groups_started(struct goal *goal, const struct view *v)
 {
-        instant end = instant_add(instant_now(), limit),
-                settled = instant_add(instant_now(), GROUP_STATE_SETTLE_TIME);
+        bool all_started = true, is_changing = false;
 
-        for (;; usleep(100000)) {
-                char why[ADMIN_ERROR_SIZE] = "the group is not in the status of this node";
-                json_auto_t *response =
-                        admin_daemon_request(run_dir, json_pack("{s:s}", "command", "status"), why);
-                instant now = instant_now();
-                bool all_started = true;
-
-                for (size_t i = 0; i < json_array_size(added); i++) {
-                        json_t *entry = json_array_get(added, i);
-                        update_group_state(entry, json_object_get(response, "view"), why);
-                        all_started &= json_has_string(entry, "state", "started");
-                        if (TEXT_IS_ONE_OF(json_get_string(entry, "state"), "starting", "stopping",
-                                           "unknown"))
-                                settled = instant_add(now, GROUP_STATE_SETTLE_TIME);
-                }
-                if (all_started || instant_reached(now, settled) || instant_reached(now, end))
-                        return;
+        for (size_t i = 0; i < json_array_size(goal->user); i++) {
+                json_t *entry = json_array_get(goal->user, i);
+                set_added_group_state(entry, view_find_group(v, json_get_string(entry, "group")),
+                                      "the group is not in the status of this node");
+                all_started &= json_has_string(entry, "state", "started");
+                is_changing |=
+                        TEXT_IS_ONE_OF(json_get_string(entry, "state"), "starting", "stopping", "unknown");
         }
+        return all_started ? GOAL_REACHED : is_changing ? GOAL_PENDING : GOAL_NEEDS_OPERATOR;
 }
 
 bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
                                  char why[static ADMIN_ERROR_SIZE])
 {
+        struct goal goal = {.patience = GROUP_STATE_SETTLE_TIME,
+                            .evaluate = evaluate_added_groups_started,
+                            .user = added};
+
         why[0] = '\0';
         if (json_array_size(added) > 0)
-                wait_for_stable_group_states(run_dir, added, limit);
+                (void)wait_for_goal(run_dir, &goal, limit);
         for (size_t i = 0; i < json_array_size(added); i++) {
                 json_t *entry = json_array_get(added, i);
                 const char *name = json_get_string(entry, "group");
 
+                if (!goal.was_connected || !json_object_get(entry, "state"))
+                        set_added_group_state(entry, NULL, "havend does not respond");
                 if (TEXT_IS_ONE_OF(json_get_string(entry, "state"), "failed", "blocked", "unknown"))
                         admin_fail(why, "%sgroup %s has not started; see 'haven explain %s'\n", why, name,
                                    name);

@@ -2,15 +2,15 @@
  * NULL has already reported the failure. */
 #include "api/print.h"
 #include "api/view_json.h"
+#include "base/cleanup.h"
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/config.h"
-#include "tools/cli/cli.h"
+#include "tools/cli/commands/wait.h"
 #include "tools/cli/connection.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
@@ -22,18 +22,9 @@ struct cli_db_context {
         char last_printed[1024]; /* the last progress line, to avoid repeating it */
 };
 
-/* A database group, as described by the cluster status. */
-struct database_group {
-        char state[16], primary[NAME_SIZE], text[352], failed_on[256];
-        bool has_synchronous_replica;
-        size_t node_count;
-        char node[NODES_MAX][NAME_SIZE];
-};
-
 /* --- Requests and progress --- */
 
 #define POLL_INTERVAL_MS 100
-#define START_TIMEOUT    span_s(CLI_COMMAND_TIMEOUT_S)
 /* The wait for the database to start fails if its group has been neither starting nor stopping for this
  * long. */
 #define STALL_TIMEOUT span_s(15)
@@ -114,22 +105,11 @@ static void cli_db_poll_sleep(void)
  * refused the request. */
 static json_t *cli_db_request(struct cli_db_context *run, json_t *request)
 {
-        struct control_connection c;
-        json_t *answer = NULL;
-        enum cli_status status = cli_connection_open(&c, run->arguments->socket, false);
+        json_t *answer;
+        enum cli_status status =
+                cli_exchange(run->arguments->socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
 
-        if (status != CLI_OK) {
-                json_decref(request);
-                run->status = status;
-                return NULL;
-        }
-        connection_set_timeout(&c, CLI_COMMAND_TIMEOUT_S);
-        int error = connection_send(&c, request);
-        if (!error || error == -EPIPE)
-                error = connection_receive(&c, &answer);
-        connection_close(&c);
-        if (!answer)
-                run->status = cli_report_connection_error(error, CLI_COMMAND_TIMEOUT_S);
+        run->status = answer ? run->status : status;
         return answer;
 }
 
@@ -208,61 +188,51 @@ static bool cli_db_run_operation(struct cli_db_context *run, const char *node, c
         return run->status == CLI_OK;
 }
 
-static void parse_group_status(const json_t *json, struct database_group *g)
-{
-        const json_t *copy;
-        size_t i;
-
-        text_copy(g->state, sizeof(g->state), json_get_string(json, "state"));
-        text_copy(g->primary, sizeof(g->primary), json_get_string(json, "node"));
-        text_copy(g->text, sizeof(g->text), json_get_string(json, "text"));
-        text_copy(g->failed_on, sizeof(g->failed_on), json_get_string(json, "failed_on"));
-        json_array_foreach(json_object_get(json, "copies"), i, copy)
-        {
-                if (g->node_count < NODES_MAX)
-                        text_copy(g->node[g->node_count++], NAME_SIZE, json_get_string(copy, "node"));
-                g->has_synchronous_replica |= json_get_bool(copy, "counts") &&
-                                              !json_get_bool(copy, "never_promoted") &&
-                                              strcmp(json_get_string(copy, "node"), g->primary) != 0;
-        }
-}
-
-static bool cli_db_fetch_group_status(struct cli_db_context *run, struct database_group *ret_group)
+static bool cli_db_fetch_group_status(struct cli_db_context *run, struct view_group *ret_group)
 {
         json_auto_t *answer = request_or_fail(run, "", json_pack("{s:s}", "command", "status"));
+        auto_free struct view *v = answer ? cli_decode_status(answer) : NULL;
+        const struct view_group *g = v ? view_find_group(v, run->group) : NULL;
 
-        *ret_group = (struct database_group){0};
-        parse_group_status(view_json_find(json_object_get(answer, "view"), "groups", run->group), ret_group);
-        if (answer && ret_group->node_count == 0)
+        if (g && g->replica_count > 0) {
+                *ret_group = *g;
+                return true;
+        }
+        if (answer)
                 cli_db_fail(
                         run, "",
                         "there is no group of this name with a postgresql, mariadb or mysql section; 'haven status' lists the groups");
-        return ret_group->node_count > 0;
+        return false;
 }
 
-/* Waits until the group has started on a node other than `former`, which may be "". */
-static bool cli_db_wait_started(struct cli_db_context *run, const char *former, struct database_group *g)
+static void report_move_progress(struct goal *goal, const struct view *v, enum goal_state state)
 {
-        instant start = instant_now(), moving = start;
+        const struct view_group *g = view_find_group(v, goal->group);
 
-        while (cli_db_fetch_group_status(run, g)) {
-                bool started = strcmp(g->state, "started") == 0;
-                instant now = instant_now();
+        if (g && TEXT_IS_ONE_OF(g->state, "starting", "stopping"))
+                cli_db_report_progress(goal->user, "", "%s on %s", g->state, g->node);
+}
 
-                if (started && strcmp(g->primary, former) != 0)
-                        return true;
-                if (TEXT_IS_ONE_OF(g->state, "starting", "stopping")) {
-                        moving = now;
-                        cli_db_report_progress(run, "", "%s on %s", g->state, g->primary);
-                }
-                if (instant_reached(now, instant_min(instant_add(moving, STALL_TIMEOUT),
-                                                     instant_add(start, START_TIMEOUT))))
-                        return cli_db_fail(run, "", "the group is %s%s%s%s%s; see 'haven explain %s'",
-                                           started ? "still running" : g->state, g->primary[0] ? " on " : "",
-                                           g->primary, g->text[0] ? ": " : "", g->text, run->group);
-                cli_db_poll_sleep();
-        }
-        return false;
+/* Waits until the group has started, and fetches its status. If the group ran `before`, it must reach another node
+ * and pass its checks there. */
+static bool cli_db_wait_started(struct cli_db_context *run, const struct view_group *before,
+                                struct view_group *ret_group)
+{
+        struct goal goal = {.type = GOAL_GROUP_MOVED,
+                            .group = run->group,
+                            .patience = STALL_TIMEOUT,
+                            .needs_daemon = true,
+                            .on_progress = report_move_progress,
+                            .user = run};
+
+        if (before)
+                goal_record_former_node(&goal, before);
+        enum goal_state state = goal_wait(&goal, run->arguments->socket, span_s(CLI_COMMAND_TIMEOUT_S));
+        if (state == GOAL_NO_RESPONSE)
+                run->status = cli_report_no_response(run->arguments->socket);
+        else if (state != GOAL_REACHED)
+                cli_db_fail(run, "", "%s%s", state == GOAL_PENDING ? "timed out: " : "", goal.text);
+        return state == GOAL_REACHED && cli_db_fetch_group_status(run, ret_group);
 }
 
 /* --- Rolling restart --- */
@@ -273,9 +243,9 @@ static bool cli_db_wait_started(struct cli_db_context *run, const char *former, 
 #define REPLICA_CATCH_UP_TIMEOUT span_s(600)
 
 struct restart_plan {
-        struct database_group group;
+        struct view_group group;
         bool selected[NODES_MAX];
-        size_t primary;        /* index in group.node */
+        int primary;           /* index in group.replica */
         long long primary_pid; /* process ID of the primary server */
         /* True if the new configuration lowers a limit such as max_connections. A replica can lower such a
          * limit only after the primary has, so the replicas need a second restart after the switchover. */
@@ -284,7 +254,7 @@ struct restart_plan {
 
 static bool select_nodes_to_restart(struct cli_db_context *run, const char *node, struct restart_plan *p)
 {
-        const struct database_group *g = &p->group;
+        const struct view_group *g = &p->group;
         bool any = false;
 
         if (strcmp(g->state, "started") != 0)
@@ -292,10 +262,10 @@ static bool select_nodes_to_restart(struct cli_db_context *run, const char *node
                         run, "",
                         "the group is %s, but a restart requires a running primary; see 'haven explain %s'",
                         g->state, run->group);
-        for (size_t i = 0; i < g->node_count; i++) {
-                p->selected[i] = !node || strcmp(node, g->node[i]) == 0;
+        for (int i = 0; i < g->replica_count; i++) {
+                p->selected[i] = !node || strcmp(node, g->replica[i].node) == 0;
                 any |= p->selected[i];
-                if (strcmp(g->node[i], g->primary) == 0)
+                if (strcmp(g->replica[i].node, g->node) == 0)
                         p->primary = i;
         }
         return any ||
@@ -306,11 +276,11 @@ static bool select_nodes_to_restart(struct cli_db_context *run, const char *node
 
 static bool check_server_configs(struct cli_db_context *run, struct restart_plan *p)
 {
-        for (size_t i = 0; i < p->group.node_count; i++) {
+        for (int i = 0; i < p->group.replica_count; i++) {
                 if (!p->selected[i])
                         continue;
-                cli_db_report_progress(run, p->group.node[i], "checking the configuration");
-                json_auto_t *server = cli_db_start_operation(run, p->group.node[i], "check", NULL);
+                cli_db_report_progress(run, p->group.replica[i].node, "checking the configuration");
+                json_auto_t *server = cli_db_start_operation(run, p->group.replica[i].node, "check", NULL);
                 if (!server)
                         return false;
                 if (i == p->primary) {
@@ -351,38 +321,46 @@ static long long wait_until_replica_ready(struct cli_db_context *run, const char
         return pid;
 }
 
+static bool has_synchronous_replica(const struct view_group *g)
+{
+        for (const struct view_replica *r = g->replica; r < g->replica + g->replica_count; r++)
+                if (r->counts && !r->never_promoted && strcmp(r->node, g->node) != 0)
+                        return true;
+        return false;
+}
+
 /* Restarts the primary by switching over to a replica. A PostgreSQL primary restarts anyway when it becomes a
  * replica, but a MariaDB primary does not. If the former primary still has the same process ID afterwards, it
  * is therefore restarted explicitly. */
 static bool restart_by_switchover(struct cli_db_context *run, const struct restart_plan *p)
 {
-        const char *former = p->group.primary;
-        struct database_group now;
+        const char *former = p->group.node;
+        struct view_group now;
 
         if (!cli_db_fetch_group_status(run, &now))
                 return false;
-        if (strcmp(now.primary, former) != 0)
+        if (strcmp(now.node, former) != 0)
                 return cli_db_fail(run, "",
                                    "the primary has changed during the restart; run the command again");
-        if (!now.has_synchronous_replica)
+        if (!has_synchronous_replica(&now))
                 return cli_db_fail(
                         run, former,
                         "the primary was not restarted, because no replica can take over; to restart it with "
                         "an outage, run 'haven stop %s' and 'haven start %s'",
                         run->group, run->group);
         cli_db_report_progress(run, former, "switching over to a replica");
-        if (!cli_db_send_group_command(run, "move", NULL) || !cli_db_wait_started(run, former, &now))
+        if (!cli_db_send_group_command(run, "move", NULL) || !cli_db_wait_started(run, &now, &now))
                 return false;
-        cli_db_report_progress(run, "", "the primary is now %s", now.primary);
+        cli_db_report_progress(run, "", "the primary is now %s", now.node);
         long long pid = wait_until_replica_ready(run, former);
         return pid != -1 && (pid != p->primary_pid || restart_replica(run, former));
 }
 
 static bool restart_replicas(struct cli_db_context *run, const struct restart_plan *p, const char *primary)
 {
-        for (size_t i = 0; i < p->group.node_count; i++)
-                if (p->selected[i] && strcmp(p->group.node[i], primary) != 0 &&
-                    !restart_replica(run, p->group.node[i]))
+        for (int i = 0; i < p->group.replica_count; i++)
+                if (p->selected[i] && strcmp(p->group.replica[i].node, primary) != 0 &&
+                    !restart_replica(run, p->group.replica[i].node))
                         return false;
         return true;
 }
@@ -392,18 +370,18 @@ static bool restart_replicas(struct cli_db_context *run, const struct restart_pl
  * replica has replayed that change. */
 static bool restart_replicas_for_lower_limits(struct cli_db_context *run, const struct restart_plan *p)
 {
-        struct database_group now;
+        struct view_group now;
 
         if (!cli_db_fetch_group_status(run, &now))
                 return false;
         cli_db_report_progress(
                 run, "",
                 "restarting the replicas again to apply a lowered limit (such as max_connections); a replica can lower such a limit only after the primary has done so");
-        for (size_t i = 0; i < p->group.node_count; i++)
-                if (p->selected[i] && strcmp(p->group.node[i], now.primary) != 0 &&
-                    wait_until_replica_ready(run, p->group.node[i]) == -1)
+        for (int i = 0; i < p->group.replica_count; i++)
+                if (p->selected[i] && strcmp(p->group.replica[i].node, now.node) != 0 &&
+                    wait_until_replica_ready(run, p->group.replica[i].node) == -1)
                         return false;
-        return restart_replicas(run, p, now.primary);
+        return restart_replicas(run, p, now.node);
 }
 
 /* Restarts the server on `node`, or all servers if `node` is NULL. */
@@ -412,7 +390,7 @@ static void cli_db_restart(struct cli_db_context *run, const char *node)
         struct restart_plan p = {0};
 
         if (!cli_db_fetch_group_status(run, &p.group) || !select_nodes_to_restart(run, node, &p) ||
-            !check_server_configs(run, &p) || !restart_replicas(run, &p, p.group.primary))
+            !check_server_configs(run, &p) || !restart_replicas(run, &p, p.group.node))
                 return;
         if (p.selected[p.primary] && !restart_by_switchover(run, &p))
                 return;
@@ -420,7 +398,7 @@ static void cli_db_restart(struct cli_db_context *run, const char *node)
                 return;
         if (cli_db_fetch_group_status(run, &p.group))
                 cli_db_report_done(run, "", "%s %s restarted; the primary is %s", node ? node : "all servers",
-                                   node ? "was" : "were", p.group.primary);
+                                   node ? "was" : "were", p.group.node);
 }
 
 /* --- The command --- */
@@ -459,14 +437,15 @@ static void print_server_status(const json_t *line)
 
 static void show_status(struct cli_db_context *run, const char *node)
 {
-        struct database_group g;
+        struct view_group g;
         bool any = false;
 
         if (!cli_db_fetch_group_status(run, &g))
                 return;
-        for (size_t i = 0; i < g.node_count && run->status == CLI_OK; i++) {
-                json_auto_t *line =
-                        !node || strcmp(node, g.node[i]) == 0 ? fetch_server_status(run, g.node[i]) : NULL;
+        for (int i = 0; i < g.replica_count && run->status == CLI_OK; i++) {
+                json_auto_t *line = !node || strcmp(node, g.replica[i].node) == 0
+                                            ? fetch_server_status(run, g.replica[i].node)
+                                            : NULL;
 
                 any |= line != NULL;
                 if (line && run->arguments->given[OPTION_JSON]) {
@@ -523,14 +502,14 @@ static bool force_move_to_node(struct cli_db_context *run, const char *node)
 
 static void make_node_data_authoritative(struct cli_db_context *run, const char *node)
 {
-        struct database_group g;
+        struct view_group g;
 
         if (!cli_db_run_operation(run, node, "adopt", NULL) || !force_move_to_node(run, node))
                 return;
         cli_db_report_progress(run, node, "the group now uses this node's data");
-        if (cli_db_send_group_command(run, "start", NULL) && cli_db_wait_started(run, "", &g))
+        if (cli_db_send_group_command(run, "start", NULL) && cli_db_wait_started(run, NULL, &g))
                 cli_db_report_done(run, "", "%s is the primary; the other nodes are resynchronizing with it",
-                                   g.primary);
+                                   g.node);
 }
 
 static const struct database_subcommand {

@@ -11,7 +11,7 @@
 #include "base/net/ip.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "config/parser/syntax_tree.h"
+#include "tools/cli/commands/wait.h"
 #include "tools/cli/connection.h"
 
 #include <errno.h>
@@ -226,10 +226,12 @@ static span drill_client_longest_outage(struct drill_client *c)
 struct drill_context {
         const struct arguments *args;
         const char *group;
-        char from[NAME_SIZE], to[NAME_SIZE];
+        const char *from;
+        char to[NAME_SIZE];
         struct drill_client *client;
         uint16_t port; /* from --port, or 0 */
         span outage;
+        struct goal before; /* the group as it was before the test */
 };
 
 /* Sends the request "drill" to havend, and copies the text of the response to `text`. `what` names the step:
@@ -283,48 +285,37 @@ static enum cli_status start_test_client(struct drill_context *d, const char *ta
                 address, port);
 }
 
-/* Stores in `node` the node on which the group is started, or "" if it is not started. Sets *ret_lost if the
- * group is gone, failed or blocked, or has failed on `d->to`, the node that is to take over in this failover
- * test. */
-static enum cli_status find_active_node(const struct drill_context *d, char node[NAME_SIZE], bool *ret_lost)
+static enum goal_state evaluate_drill_step(struct goal *goal, const struct view *v)
 {
-        auto_free struct view *v = config_xcalloc(1, sizeof(*v));
-        json_auto_t *answer = NULL;
-        enum cli_status status = cli_query(d->args->socket, "status", &answer);
+        const struct drill_context *d = goal->user;
+        const struct view_group *g = view_find_group(v, d->group);
+        enum service_state service = service_watch_evaluate(&goal->watch, v, goal->text);
 
-        node[0] = '\0';
-        *ret_lost = false;
-        if (status == CLI_OK && view_from_json(json_object_get(answer, "view"), v) == 0) {
-                const struct view_group *g = view_find_group(v, d->group);
-                if (g && strcmp(g->state, "started") == 0)
-                        snprintf(node, NAME_SIZE, "%s", g->node);
-                *ret_lost = !g || TEXT_IS_ONE_OF(g->state, "failed", "blocked") ||
-                            (d->to[0] && text_has_word(g->failed_on, d->to));
-        }
-        return status;
+        if (strcmp(g->state, "started") == 0 && (!goal->node || strcmp(g->node, goal->node) == 0) &&
+            service == SERVICE_VERIFIED && drill_client_service_is_stable(d->client, SERVICE_STABLE_PERIOD))
+                return GOAL_REACHED;
+        bool is_lost = service == SERVICE_FAILED || TEXT_IS_ONE_OF(g->state, "failed", "blocked");
+        return goal->node && is_lost ? GOAL_FAILED : GOAL_PENDING;
 }
 
 /* Waits until the group is started on `node` (on any node if `node` is NULL), and the test client has
- * received responses without interruption for the time SERVICE_STABLE_PERIOD. Returns CLI_FAILED if the group
- * fails to start on `node`, or if the timeout `within` expires. */
-static enum cli_status wait_for_service(const struct drill_context *d, const char *node, span within)
+ * received responses without interruption for the time SERVICE_STABLE_PERIOD. With `verifies`, the group's checks
+ * must pass too. Returns CLI_FAILED if the group fails on the way to `node`, or if the timeout `within` expires. */
+static enum cli_status wait_for_service(struct drill_context *d, const char *node, bool verifies, span within)
 {
-        instant until = instant_add(instant_now(), within);
-        char now[NAME_SIZE];
-        bool lost;
+        struct goal goal = {.group = d->group,
+                            .node = node,
+                            .needs_daemon = true,
+                            .polls = true,
+                            .evaluate = evaluate_drill_step,
+                            .user = d};
 
-        while (instant_before(instant_now(), until)) {
-                enum cli_status status = find_active_node(d, now, &lost);
-                if (status != CLI_OK)
-                        return status;
-                if (now[0] && (!node || strcmp(now, node) == 0) &&
-                    drill_client_service_is_stable(d->client, SERVICE_STABLE_PERIOD))
-                        return CLI_OK;
-                if (node && lost)
-                        return CLI_FAILED;
-                usleep(50000);
-        }
-        return CLI_FAILED;
+        if (verifies)
+                goal.watch = d->before.watch;
+        enum goal_state state = goal_wait(&goal, d->args->socket, within);
+        if (state == GOAL_NO_RESPONSE)
+                return cli_report_no_response(d->args->socket);
+        return state == GOAL_REACHED ? CLI_OK : CLI_FAILED;
 }
 
 /* Restores the service after a failover test in which the other node could not run the group. Ends the
@@ -339,7 +330,7 @@ static enum cli_status recover_from_failed_drill(struct drill_context *d)
                                      json_pack("{s:s, s:s}", "command", "clear", "group", d->group));
         if (status != CLI_OK)
                 return status;
-        if (wait_for_service(d, NULL, MOVE_TIMEOUT) != CLI_OK)
+        if (wait_for_service(d, NULL, false, MOVE_TIMEOUT) != CLI_OK)
                 return cli_fail(
                         "failover test failed: %s could not take over %s, and the group is not running; see "
                         "'haven explain %s'",
@@ -363,7 +354,7 @@ static enum cli_status simulate_failover(struct drill_context *d)
                 return status;
         printf("simulating a failure of %s on %s; failing over to %s\n", d->group, d->from, d->to);
         fflush(stdout);
-        status = wait_for_service(d, d->to, MOVE_TIMEOUT);
+        status = wait_for_service(d, d->to, true, MOVE_TIMEOUT);
         if (status != CLI_OK)
                 return status == CLI_FAILED ? recover_from_failed_drill(d) : status;
         d->outage = drill_client_longest_outage(d->client);
@@ -375,14 +366,13 @@ static enum cli_status fail_back(struct drill_context *d)
         enum cli_status status;
 
         drill_client_reset_outage(d->client);
-        status = wait_for_service(d, d->from, AUTO_FAILBACK_WAIT);
-        if (status != CLI_FAILED)
-                return status;
-        status = cli_command(d->args->socket, json_pack("{s:s, s:s, s:s}", "command", "move", "group",
-                                                        d->group, "node", d->from));
+        status = wait_for_service(d, d->from, false, AUTO_FAILBACK_WAIT);
+        if (status == CLI_FAILED)
+                status = cli_command(d->args->socket, json_pack("{s:s, s:s, s:s}", "command", "move", "group",
+                                                                d->group, "node", d->from));
         if (status != CLI_OK)
                 return status;
-        status = wait_for_service(d, d->from, MOVE_TIMEOUT);
+        status = wait_for_service(d, d->from, true, MOVE_TIMEOUT);
         return status == CLI_FAILED ? cli_fail("%s did not move back to %s; see 'haven explain %s'", d->group,
                                                d->from, d->group)
                                     : status;
@@ -390,16 +380,16 @@ static enum cli_status fail_back(struct drill_context *d)
 
 enum cli_status command_drill(const struct command *command, const struct arguments *a)
 {
-        struct drill_context d = {.args = a, .group = a->positional[0]};
+        struct drill_context d = {.args = a, .group = a->positional[0], .before.group = a->positional[0]};
         char text[200], outage[DURATION_TEXT_SIZE];
         const char *port = a->value[OPTION_PORT];
-        bool lost;
 
         if (port && (!number_parse_u16(port, &d.port) || d.port == 0))
                 return command_usage_error(command, "--port: '%s' is not a port from 1 to 65535", port);
+        d.from = d.before.former;
         enum cli_status status = send_drill_request(&d, "", SPAN_ZERO, text, sizeof(text));
         if (status == CLI_OK)
-                status = find_active_node(&d, d.from, &lost);
+                status = cli_record_group_before_move(a->socket, &d.before);
         if (status == CLI_OK)
                 status = start_test_client(&d, text);
         if (status == CLI_OK)

@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "tools/cli/goal.h"
+#include "tools/cli/commands/wait.h"
 #include "tools/cli/json_result.h"
 
 #include <string.h>
@@ -29,10 +29,9 @@ static enum cli_status send_command(const struct arguments *a, json_t *request)
  * taken effect, and prints "accepted, but not finished yet" if it has not. */
 static void print_command_accepted(const struct arguments *a, struct goal *goal, const char *text)
 {
-        char missing[GOAL_TEXT_SIZE];
         bool terminal = isatty(STDOUT_FILENO);
-        bool finished = (terminal || cli_result_is_capturing()) &&
-                        goal_check_once(goal, a->socket, missing) == GOAL_REACHED;
+        bool finished =
+                (terminal || cli_result_is_capturing()) && cli_check_goal(goal, a->socket) == GOAL_REACHED;
 
         cli_result_set("finished", json_boolean(finished));
         if ((terminal || cli_result_is_capturing()) && !finished && text_starts_with(text, "done"))
@@ -49,7 +48,7 @@ static void undo_standby(const struct arguments *a, const struct goal *goal)
                 return;
         cli_result_set("undone", json_true());
         (void)cli_fail("the standby was undone, and %s is online again", goal->node);
-        goal_wait_for_return(&goal->watch, a->socket);
+        cli_wait_for_return(&goal->watch, a->socket);
 }
 
 /* Sends a command whose effect takes time, such as "start". With --wait or --timeout, then waits until the
@@ -58,20 +57,22 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
                                                json_t *request, struct goal *goal)
 {
         bool waits = a->given[OPTION_WAIT_UNTIL_DONE] || a->given[OPTION_TIMEOUT];
-        char unused[GOAL_TEXT_SIZE];
         json_auto_t *answer = NULL;
         span timeout;
-        enum cli_status status = goal_parse_timeout(command, a, &timeout);
+        enum cli_status status = cli_parse_timeout(command, a, &timeout);
 
         if (status != CLI_OK) {
                 json_decref(request);
                 return status;
         }
         goal->from_wait_option = true;
+        goal->patience = CLI_GOAL_PATIENCE;
+        /* Groups begin to fail back shortly after a node has come online. */
+        goal->settle = span_ms(goal->type == GOAL_NODE_ONLINE ? 500 : 0);
         /* Look at the status before sending the command, so that `goal` records which groups run on the node
          * now and will have to move. */
         if (waits && goal->type == GOAL_NODE_STANDBY)
-                goal_check_once(goal, a->socket, unused);
+                cli_check_goal(goal, a->socket);
         status = cli_request(a->socket, request, CLI_COMMAND_TIMEOUT_S, &answer);
         if (status != CLI_OK)
                 return status;
@@ -83,7 +84,7 @@ static enum cli_status send_command_maybe_wait(const struct command *command, co
                 printf("%s\n", text + 6);
         if (!waits)
                 return CLI_OK;
-        status = goal_wait(goal, a->socket, timeout);
+        status = cli_wait_for_goal(goal, a->socket, timeout);
         cli_result_set("finished", json_boolean(status == CLI_OK));
         if (status != CLI_OK && changed && goal->needs_undo)
                 undo_standby(a, goal);

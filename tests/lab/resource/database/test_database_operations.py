@@ -165,6 +165,20 @@ def test_restart(request, lab, engine):
     databases.check([p.writer])
 
 
+def test_restart_fails_if_a_check_fails_after_the_switchover(request, lab):
+    p = Pair(request, lab, "postgresql")
+    check = 'check command { command = "/usr/bin/test ! -e /run/sick"  interval = 1s  fall = 2 }'
+    p.c.reconfigure(p.c.text.replace("    address ", "    %s\n    address " % check))
+    for node in p.c.nodes:
+        p.c[node].haven("reload")
+    p.c.wait_status(lambda s: s["groups"][0].get("verification") == "passed", "the check has passed")
+    p.sh("beta", "touch /run/sick")
+    assert "failed on the new node" in p.refusal("restart")
+    p.c.wait_group(GROUP, "alpha")
+    p.writer.wait_commit()
+    databases.check([p.writer])
+
+
 def test_rebuild(request, lab, engine):
     p = Pair(request, lab, engine, disk="700M")
     place = ENGINES[engine].places["lib"]
