@@ -7,11 +7,11 @@
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
 #include "cluster/preview.h"
+#include "config/parser/syntax_tree.h"
 #include "daemon/core/control/outage.h"
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 static const char *node_name_or_empty(const struct core *core, uint8_t node)
@@ -202,13 +202,11 @@ static json_t *list_excluded_nodes(const struct core *core, const struct cluster
 
 json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed)
 {
-        auto_free struct cluster_settings *s = malloc(sizeof(*s));
-        auto_free struct cluster *c = malloc(cluster_size());
+        auto_free struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
+        auto_free struct cluster *c = config_xcalloc(1, cluster_size());
         struct placement to[CLUSTER_GROUPS_MAX];
         uint64_t replaced = 0;
 
-        if (!s || !c)
-                return NULL;
         core_build_cluster_settings(fresh, core->self, s);
         for (uint8_t g = 0; g < s->group_count; g++)
                 replaced |= json_object_get(changed, s->group[g].name) ? 1ULL << g : 0;

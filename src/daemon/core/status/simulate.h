@@ -11,7 +11,7 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
 bool core_failover_would_be_blocked(const struct core *core, const struct cluster_group *g, uint8_t node,
                                     bool can_fence);
 /* Predicts the placement under the configuration `fresh`, whose nodes have the indices in effect. `changed` has a member
- * for each group whose resources change. Returns {GROUP: {"node": NODE or "", "excluded": {NODE: CAUSE}}}, or NULL.
+ * for each group whose resources change. Returns {GROUP: {"node": NODE or "", "excluded": {NODE: CAUSE}}}.
  * All nodes of a group are excluded if the change would stop it. */
 json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed);
 
