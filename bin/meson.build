@@ -15,7 +15,7 @@ foreach name, arguments : helpers
   haven_look_sql += name.startswith('haven-look-') ? [helper] : []
 endforeach
 
-alias_target('demo-programs', haven, havend, haven_core, haven_alert, haven_checker, haven_guard, haven_inspect)
+alias_target('demo-programs', haven, havend, haven_core, haven_alert, haven_checker, haven_guard, haven_inspect, haven_tcp)
 
 haven_probes = []
 foreach name, arguments : plugins

@@ -35,6 +35,8 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 :  The witness
 |  haven-pill, haven-fence-disk
 :  Read and write poison pills
+|  haven-tcp
+:  Tracks the TCP connections of virtual IPs, and resets those that a failover has broken
 |  haven-bgp
 :  Queries BIRD or FRR
 |  haven-agent, haven-crm

@@ -360,6 +360,9 @@ static const char *const code_names[CODE_COUNT] = {
         [CODE_SERVER_DRAINED] = "server-drained",
         /* Manual: @event director: A drained real server receives connections again. */
         [CODE_SERVER_UNDRAINED] = "server-undrained",
+        /* Manual: @event connections-reset: The active node has reset the TCP connections that a failover or a
+         * restart had broken. The text gives their number. */
+        [CODE_CONNECTIONS_RESET] = "connections-reset",
         /* Manual: @notice: A resource reports something that does not change the state of its group, for
          * example that a virtual IP was verified or that a service was started outside haven. */
         [CODE_RESOURCE_NOTICE] = "resource-notice",

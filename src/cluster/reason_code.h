@@ -131,6 +131,7 @@ enum reason_code {
         CODE_LOCK_REVOKED,
         CODE_SERVER_DRAINED,
         CODE_SERVER_UNDRAINED,
+        CODE_CONNECTIONS_RESET,
         CODE_RESOURCE_NOTICE,
         /* Node states, in addition to the codes above. */
         CODE_NODE_NEVER_SEEN,

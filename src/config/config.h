@@ -150,6 +150,7 @@ struct config_group {
         span restart_window;
         uint32_t digest; /* Digest of the group's canonical text. Never 0. */
         span freeze_timeout;
+        bool no_connection_resets; /* True if the file sets `reset-connections = no`. */
         enum exclusive_mode exclusive;
         /* Conditions on node attributes. The list `node` is already filtered and sorted by them. */
         char **require, **prefer;

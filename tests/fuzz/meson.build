@@ -5,7 +5,7 @@ if get_option('fuzz')
   radius_read = declare_dependency(sources: '../../src/monitor/check/types/radius_packet.c', dependencies: [monitor, libcrypto])
   trap_read = declare_dependency(sources: '../../src/monitor/check/types/trap_parser.c', dependencies: monitor)
   fuzz_dependencies = {'board': alert, 'check': checks_read, 'config': config, 'data': data_ipc, 'disk': pill, 'frame': heartbeat, 'ldirectord': director, 'packet': heartbeat, 'radius': radius_read, 'redis': monitor,
-                'file_tree': file_tree, 'http': http_read, 'sip': monitor, 'trap': trap_read}
+                'file_tree': file_tree, 'http': http_read, 'sip': monitor, 'tcp': tcp, 'trap': trap_read}
 
   foreach name, room : fuzz_dependencies
     executable('fuzz-' + name, 'fuzz_' + name + '.c', link_args: '-fsanitize=fuzzer', dependencies: room)

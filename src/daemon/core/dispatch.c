@@ -8,6 +8,7 @@
 #include "cluster/groups/detach.h"
 #include "cluster/groups/maintenance.h"
 #include "daemon/core/control/detach.h"
+#include "daemon/core/group/connections.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/group/restart_times.h"
@@ -315,6 +316,7 @@ void core_dispatch_event(struct core *core, const struct cluster_event *event)
                 update_fencing(core);
                 core_failover_stats_update(core);
                 core_freezing_update(core);
+                core_connections_update(core);
                 core_restart_times_update(core);
                 core_problems_update(core);
                 core_notify_status_change(core);

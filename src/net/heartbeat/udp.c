@@ -12,14 +12,17 @@
 #include "base/cleanup.h"
 #include "base/net/ip.h"
 #include "base/net/vrf.h"
+#include "base/text.h"
 #include "config/config.h"
 #include "config/node_overrides.h"
 #include "net/heartbeat/medium.h"
+#include "net/tcp/ipc.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <ifaddrs.h>
 #include <linux/errqueue.h>
+#include <linux/filter.h>
 #include <linux/ipv6.h>
 #include <net/if.h>
 #include <netinet/in.h>
@@ -69,6 +72,23 @@ static int set_common_options(int fd, sa_family_t family)
         if (!error)
                 error = set_option(fd, level, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, IP_PMTUDISC_DONT);
         return error;
+}
+
+/* haven-tcp uses the same port (net/tcp/link.h), and its traffic must not displace or delay heartbeats. The filter
+ * sees the UDP header of 8 bytes. */
+static void discard_datagrams_of_haven_tcp(int fd)
+{
+        struct sock_filter code[] = {
+                BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
+                BPF_JUMP(BPF_JMP | BPF_JGE, 8 + 4, 0, 3),
+                BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 8),
+                BPF_JUMP(BPF_JMP | BPF_JEQ, TCP_DATAGRAM_MAGIC, 0, 1),
+                BPF_STMT(BPF_RET, 0),
+                BPF_STMT(BPF_RET, UINT32_MAX),
+        };
+        const struct sock_fprog program = {ARRAY_SIZE(code), code};
+
+        (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof(program));
 }
 
 static int bind_to_address(int fd, const struct ip *ip, uint16_t port, unsigned scope)
@@ -210,6 +230,7 @@ static int open_socket(const struct udp_endpoint *endpoint, bool shares)
 
         if (fd == -1)
                 return -errno;
+        discard_datagrams_of_haven_tcp(fd);
         int error = shares ? set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) : 0;
         if (!error)
                 error = set_common_options(fd, endpoint->local.family);

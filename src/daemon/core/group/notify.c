@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/problem/types.h"
 #include "base/text.h"
+#include "daemon/core/group/connections.h"
 #include "daemon/core/problems/problems.h"
 
 #include <errno.h>
@@ -238,7 +239,7 @@ void core_notify_repeat_master(struct core *core, int group)
         }
 }
 
-static bool is_any_program_running(const struct core *core)
+bool core_notify_is_running(const struct core *core)
 {
         for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++)
                 if (core->notifier->group[i].child)
@@ -263,7 +264,7 @@ static void on_program_exit(void *user, int status)
         n->child = NULL;
         record_result(n, status);
         core_notify_update(core);
-        if (core->notifier->on_finished && !is_any_program_running(core))
+        if (core->notifier->on_finished && !core_notify_is_running(core))
                 finish_shutdown(core);
 }
 
@@ -275,7 +276,7 @@ static void on_shutdown_timeout(uv_timer_t *timer)
 bool core_notify_shutdown(struct core *core, void (*left)(struct core *core))
 {
         core_notify_update(core);
-        if (!is_any_program_running(core))
+        if (!core_notify_is_running(core))
                 return false;
         core->notifier->on_finished = left;
         uv_timer_init(core->loop, &core->notifier->shutdown_timer);

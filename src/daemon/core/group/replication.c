@@ -10,6 +10,7 @@
 #include "cluster/placement/what_if.h"
 #include "config/resource/replicas.h"
 #include "config/resource_type.h"
+#include "daemon/core/group/connections.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/database/persistent_state.h"
@@ -23,6 +24,8 @@
 void core_replication_set_keys(struct core *core, const struct keyring *keys)
 {
         key_derive_replication_password(keys, core->data_secret);
+        core_connections_set_keys(core,
+                                  keys); /* The lists of connections are replicated with these keys too. */
 }
 
 /* Returns whether the local database server should be stopped because the group is stopped (`haven stop`).

@@ -7,6 +7,7 @@
 #include "base/problem/table.h"
 #include "base/problem/types.h"
 #include "base/text.h"
+#include "daemon/core/group/connections.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/keep.h"
@@ -111,6 +112,7 @@ static void run_problem_checks(struct core *core, const struct problem_sink *to)
         core_freezing_raise_problems(core, to);
         core_raise_address_problems(core, to);
         core_keep_raise_problems(core, to);
+        core_connections_raise_problems(core, to);
         core_raise_arbiter_problems(core, to);
         core_raise_link_problems(core, to);
         engine_report_problems(core->engine, to);
