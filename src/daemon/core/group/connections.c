@@ -9,6 +9,7 @@
 #include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
+#include "daemon/core/group/keep.h"
 #include "net/tcp/ipc.h"
 
 #include <errno.h>
@@ -278,12 +279,20 @@ static enum ownership_state get_ownership(const struct core *core, int group)
 /* Returns whether a node other than `owner` keeps connections of the group, or serves it after a split brain. */
 static bool is_served_besides(const struct core *core, int group, int owner, instant now)
 {
-        for (uint8_t node = 0; node < (uint8_t)core->config->node_count; node++)
-                if (node != owner && (cluster_kept_connections(core->cluster, (uint8_t)group, node) > 0 ||
-                                      (find_working_links(core, node, now) &&
-                                       cluster_group_state_on_node(core->cluster, (uint8_t)group, node,
-                                                                   now) == GROUP_STARTED)))
+        const struct config_group *g = &core->config->group[group];
+
+        for (const uint8_t *node = g->node; node < g->node + g->node_count; node++) {
+                if (*node == owner || *node == core->self)
+                        continue;
+                /* Connections can still be kept after a reload has removed the setting. */
+                if (g->policy.keep_connections.us
+                            ? core_is_keeper(core, group, *node)
+                            : cluster_kept_connections(core->cluster, (uint8_t)group, *node) > 0)
                         return true;
+                if (find_working_links(core, *node, now) &&
+                    cluster_group_state_on_node(core->cluster, (uint8_t)group, *node, now) == GROUP_STARTED)
+                        return true;
+        }
         return false;
 }
 

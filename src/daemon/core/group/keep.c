@@ -68,8 +68,7 @@ static bool get_mac(struct core *core, const struct config_resource *r, int node
         return true;
 }
 
-/* Also returns true while a restart of haven-core, here or on that node, hides the number of its connections. */
-static bool is_keeper(const struct core *core, int group, int node)
+bool core_is_keeper(const struct core *core, int group, int node)
 {
         struct peer_liveness peer = cluster_get_peer_liveness(core->cluster, (uint8_t)node);
         instant now = instant_now();
@@ -87,7 +86,7 @@ static void set_keepers(struct core *core, int group, const struct config_resour
         size_t count = 0;
 
         for (int i = 0; i < (int)core->config->node_count; i++)
-                if (i != core->self && is_keeper(core, group, i) && get_mac(core, r, i, &keeper[count]))
+                if (i != core->self && core_is_keeper(core, group, i) && get_mac(core, r, i, &keeper[count]))
                         count++;
         address_set_keepers(a, keeper, count);
 }
@@ -197,7 +196,7 @@ static bool find_obstacle(struct core *core, int group, const struct config_reso
         if (address_find_keep_obstacle(a, text, PROBLEM_TEXT_SIZE))
                 return true;
         for (int i = 0; i < (int)core->config->node_count; i++)
-                if ((i == core->self || is_keeper(core, group, i)) && !get_mac(core, r, i, &mac)) {
+                if ((i == core->self || core_is_keeper(core, group, i)) && !get_mac(core, r, i, &mac)) {
                         text_format(text, PROBLEM_TEXT_SIZE, "the MAC address of %s has not been published",
                                     core->config->node[i].name);
                         return true;

@@ -11,4 +11,7 @@ void core_keep_update(struct core *core, int group);
 void core_keep_prepare_stop(struct core *core, const struct cluster_action *a);
 /* Call this at startup, before the new lease filter is attached. */
 void core_keep_expect_keepers(struct core *core);
+/* Returns whether another node keeps connections of the group. Also returns true while a restart of haven-core,
+ * here or on that node, hides their number. */
+bool core_is_keeper(const struct core *core, int group, int node);
 void core_keep_raise_problems(struct core *core, const struct problem_sink *to);
