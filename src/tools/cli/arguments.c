@@ -59,7 +59,7 @@ static const struct {
                            "write to FILE, which must not exist (default: standard output)"},
         [OPTION_ALL] = {"all", 'a', NULL, "show the events of all reachable nodes"},
         [OPTION_PORT] = {"port", 'p', "PORT",
-                         "TCP port to test (default: the port of the group's first tcp or tls check)"},
+                         "TCP port to test (default: the port of the group's tcp, tls or http check)"},
         [OPTION_ACCEPT_LOSS] = {"accept-loss", 0, NULL,
                                 "continue with the chosen node's data, and lose any newer changes"},
         [OPTION_RECEIVER] =

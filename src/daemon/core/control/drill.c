@@ -9,10 +9,12 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "daemon/core/control/outage.h"
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/maintenance.h"
+#include "daemon/core/problems/inspection.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -159,19 +161,40 @@ static bool find_drill_obstacle(const struct core *core, int group, bool force, 
         return true;
 }
 
-/* Describes where clients reach the group, as "ADDRESS PORT". The port is 0 if the group has no TCP or TLS
- * health check. */
+/* Returns the port of an HTTP check that connects to `address`, or 0. */
+static unsigned find_http_port(const struct config_check *check, const struct ip *address)
+{
+        const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : NULL;
+        struct ip target = core_check_target(check);
+        char host[256];
+        uint16_t port;
+
+        if (!start || !ip_equal(&target, address))
+                return 0;
+        text_format(host, sizeof(host), "%.*s", (int)strcspn(start + 3, "/?#"), start + 3);
+        const char *colon = strrchr(host, ':');
+        if (colon && number_parse_u16(colon + 1, &port))
+                return port;
+        return strncasecmp(check->http.url, "https", 5) == 0 ? 443 : 80;
+}
+
+/* Describes where clients reach the group, as "ADDRESS PORT". The port is 0 if no health check reveals it. */
 static void format_service_endpoint(const struct config_group *g, char *text, size_t size)
 {
         char address[IP_TEXT_SIZE] = "none";
+        struct ip ip = {0};
         unsigned port = 0;
 
         for (size_t i = g->resource_count; i-- > 0;)
-                if (g->resource[i].kind == RESOURCE_ADDRESS)
-                        ip_format(&g->resource[i].address.ip, address);
+                if (g->resource[i].kind == RESOURCE_ADDRESS) {
+                        ip = g->resource[i].address.ip;
+                        ip_format(&ip, address);
+                }
         for (size_t i = g->check_count; i-- > 0;)
                 if ((g->check[i].type == CHECK_TCP || g->check[i].type == CHECK_TLS) && !g->check[i].socket)
                         port = g->check[i].port;
+        for (size_t i = 0; ip.family && port == 0 && i < g->check_count; i++)
+                port = find_http_port(&g->check[i], &ip);
         snprintf(text, size, "%s %u", address, port);
 }
 

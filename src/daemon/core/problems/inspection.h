@@ -33,3 +33,5 @@ struct standby_checks {
         uint32_t id[GROUPS_MAX * CHECKS_MAX];
 };
 struct standby_checks *core_standby_checks(const struct core *core);
+/* Returns the IP address that a network check connects to. The family is 0 if there is none. */
+struct ip core_check_target(const struct config_check *check);

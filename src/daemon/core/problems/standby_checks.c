@@ -16,8 +16,7 @@
 /* Turns the ID of a group's check into that of its copy on a standby node. */
 #define STANDBY_ID_MASK 0x55555555U
 
-/* Returns the IP address that a network check connects to. The family is 0 if there is none. */
-static struct ip get_target(const struct config_check *check)
+struct ip core_check_target(const struct config_check *check)
 {
         const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : NULL;
         char host[IP_TEXT_SIZE + 16];
@@ -61,7 +60,7 @@ static const struct problem_type *classify_check(const struct core *core, int gr
                                                  const struct config_check *check, instant now)
 {
         int owner = core_group_running_node(core, group, now);
-        struct ip target = get_target(check);
+        struct ip target = core_check_target(check);
 
         if (owner < 0 || !core_is_online_peer(core, owner, now) || !core_is_standby_for(core, group) ||
             check->source.family || check->everywhere)
