@@ -187,6 +187,38 @@ order.
 	The greatest replication lag that is acceptable for *reads*. To use a delayed replica, it must exceed the delay. Range: 5s to 1h.
 	Default: 10s.
 
+# EQUAL FILES
+
+For the paths in *same*, haven compares contents, modes, the names of owners, and the targets of symbolic links, which it never follows.
+Hidden files named _.\*.lock_, _.\*.swp_ or _.\*.swo_ are ignored. Times, hard links and extended attributes are neither compared nor
+copied.
+
+A path cannot overlap a mirror, a database, or files that belong to one machine: its name, SSH host keys, network and disk configuration,
+accounts, and haven's own files. It can hold 16 MiB in 10,000 entries, but no special files, mount points or access control lists. The
+directories above it must not be symbolic links.
+
+*haven copy* lists the differences in the given paths, or in all, asks, and makes the other nodes equal to this one. It also removes files
+that this node lacks. It shows changed lines only of files that everyone may read, and reloads no service. The command needs root and the
+connection of *haven-apply*(8).
+
+Every node first writes the new files under temporary names, and saves those that it will replace or remove in a new directory below
+_/var/lib/haven/replaced_, which haven never deletes. If that fails on any node, nothing is changed. Each file is then replaced atomically.
+After an interruption, some files can still be old; the problem remains until you repeat the command. If a node is offline, the others
+are updated, and the exit status is 1.
+
+*--dry-run*
+	Only shows the differences.
+
+*-y*, *--yes*
+	Does not ask, and shows no contents. Use this option in hooks.
+
+*--force*
+	Also replaces the files of the node on which the group runs.
+
+*--json*
+	Prints *changed*, *saved* (the directory on each node) and *differences*, each with *node*, *path* and *change*, which is "create",
+	"remove", "type", "content", "owner" or "mode".
+
 # OPTIONAL RESOURCES
 
 A resource with *optional = yes* starts and stops with its group, but the group does not need it. Use the setting for a helper, such as a

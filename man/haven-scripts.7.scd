@@ -50,7 +50,7 @@ The following commands print the JSON that their manual pages describe, and repo
 	Their output has no member *changed*. The exceptions are *haven agents --try*, and *haven files* with *--force*, *--accept-loss* or
 	*--receiver*, which print the object that *JSON RESULTS* describes.
 
-*apply*, *rotate-key*
+*apply*, *copy*, *rotate-key*
 	These commands print one object, which has the member *changed*.
 
 *database*

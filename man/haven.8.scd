@@ -178,8 +178,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	are sent as for a real failure, and *haven status* shows the result of the last drill. After a real crash, the failure timeout adds to
 	the outage.
 
-	The test client connects to the group's first virtual IP, on _PORT_ or on the port of the first *tcp* or *tls* check. Without either,
-	even a refused connection counts as a response.
+	The test client connects to the group's first virtual IP, on _PORT_ or on the port of the first *tcp* or *tls* check, or else of an
+	*http* check of that address. Without a port, even a refused connection counts as a response, so a firewall must not drop it.
 
 	A drill is refused in maintenance mode, if no other node is eligible, or if the group has moved within the last 10 s.
 
@@ -244,6 +244,9 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 
 *apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--no-wait*] [*--replace-files*] [_FILE_ | *--restore* _VERSION_ | *--remove-node* _NODE_ | *--list*]
 	Changes the configuration of all nodes. See *haven-apply*(8).
+
+*copy* [*--dry-run*] [*-y*|*--yes*] [*--force*] [_PATH_...]
+	Makes the paths of the setting *same* on the other nodes equal to this node's. See *EQUAL FILES* in *haven-groups*(5).
 
 *rotate-key*
 	Replaces the cluster key on all nodes. See *haven-apply*(8).
@@ -361,6 +364,11 @@ unchanged.
 	Loading the rules replaces the table *inet haven*, and *--remove* prints the commands that delete it. The rules cannot override a drop
 	in another table.
 
+*firewall* *--open* _FIREWALL_ [_FILE_]
+	Prints what makes an existing firewall admit the nodes to the ports of heartbeats, *haven invite*, *haven apply* and replication.
+	_FIREWALL_ is *nftables*, for rules in the chain *inet filter input*, or *ufw* or *firewalld*, for shell commands. The output is the
+	same on all nodes. The ports that clients use are not included.
+
 *keygen* [*--if-missing*] [_FILE_]
 	Writes a new random cluster key to _FILE_ (default: _/etc/haven/key_), readable only by root. An existing key is never overwritten. With
 	*--if-missing*, an existing valid key is not an error.
@@ -402,6 +410,11 @@ unchanged.
 	and prints the commands for the others.
 
 	The command cannot remove the *arbiter* section of a running cluster; see "Adding a node" in _operations.md_.
+
+*invite* [_NODE_ [_ADDRESS_...]] *--witness*
+	Invites the machine that the section *arbiter witness* names. With _NODE_, invites that node first. On the witness, *haven join* stores
+	the key as _/etc/haven/CLUSTER.key_, adds the cluster to _witness.conf_, and enables and restarts *haven-witness.service*. It refuses to
+	replace another key.
 
 *join* _ADDRESS_ [_WORD_]
 	Fetches the configuration and the key from the inviting server, validates and installs them, and prints the next steps. The token _WORD_

@@ -1,5 +1,5 @@
 /* Declarations that all parts of haven-admin share. haven-admin runs the commands that involve files on all
- * nodes: `haven apply`, `haven edit`, `haven rotate-key` and `haven report`. The program has three modes:
+ * nodes: `haven apply`, `haven edit`, `haven copy`, `haven rotate-key` and `haven report`. The program has three modes:
  *
  *     command   Started by haven(8). Acts as the coordinator: it connects to each online
  *               node, including its own, and sends requests.
@@ -57,6 +57,7 @@ bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMI
 bool admin_edit_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_confirm_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_history_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 

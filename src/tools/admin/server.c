@@ -11,6 +11,7 @@
 #include "tools/admin/change/prediction.h"
 #include "tools/admin/channel.h"
 #include "tools/admin/config_files.h"
+#include "tools/admin/copy/receive.h"
 #include "tools/admin/install.h"
 
 #include <fcntl.h>
@@ -25,6 +26,7 @@ struct server {
          * yet; or NULL */
         json_t *prepared;
         json_t *pending_files; /* what the request "files" has written (named_files.h) */
+        json_t *staged_paths;  /* what the request "stage-path" has prepared (copy/receive.h) */
 };
 
 /* --- queries --- */
@@ -204,6 +206,42 @@ static json_t *handle_install_keys_request(struct server *s, const json_t *reque
                                                                                               : NULL;
 }
 
+/* --- haven copy --- */
+
+static json_t *handle_read_path_request(struct server *s, const json_t *request,
+                                        char why[static ADMIN_ERROR_SIZE])
+{
+        return json_pack("{s:o}", "tree",
+                         copy_read_listed_path(s->options, json_get_string(request, "path"), why));
+}
+
+static json_t *handle_stage_path_request(struct server *s, const json_t *request,
+                                         char why[static ADMIN_ERROR_SIZE])
+{
+        const char *path = json_get_string(request, "path");
+        json_auto_t *old = copy_read_listed_path(s->options, path, why);
+
+        if (old && copy_stage(s->staged_paths, path, old, json_object_get(request, "tree"), why))
+                return json_object();
+        copy_discard(s->staged_paths);
+        return NULL;
+}
+
+static json_t *handle_save_paths_request(struct server *s, const json_t *request,
+                                         char why[static ADMIN_ERROR_SIZE])
+{
+        return json_pack("{s:o}", "saved", copy_save_replaced(s->staged_paths, s->options->state_dir, why));
+}
+
+static json_t *handle_commit_paths_request(struct server *s, const json_t *request,
+                                           char why[static ADMIN_ERROR_SIZE])
+{
+        bool good = copy_commit(s->staged_paths, why);
+
+        copy_discard(s->staged_paths);
+        return good ? json_object() : NULL;
+}
+
 static const struct operation {
         const char *name;
         bool needs_lock;
@@ -220,6 +258,10 @@ static const struct operation {
         {"keys", true, handle_install_keys_request},
         {"files", true, handle_files_request},
         {"keep-files", true, handle_keep_files_request},
+        {"read-path", false, handle_read_path_request},
+        {"stage-path", true, handle_stage_path_request},
+        {"save-paths", true, handle_save_paths_request},
+        {"commit-paths", true, handle_commit_paths_request},
 };
 
 static json_t *dispatch_request(struct server *s, const json_t *request)
@@ -253,6 +295,7 @@ int admin_serve_main(const struct daemon_options *o)
                 return 1;
         }
         s.pending_files = json_array();
+        s.staged_paths = json_array();
         for (json_t *request; (request = admin_channel_receive(channel)); json_decref(request)) {
                 json_auto_t *response = dispatch_request(&s, request);
                 admin_channel_send(channel, response);
@@ -260,6 +303,8 @@ int admin_serve_main(const struct daemon_options *o)
         discard_staged_version(&s);
         named_files_discard(s.pending_files);
         json_decref(s.pending_files);
+        copy_discard(s.staged_paths);
+        json_decref(s.staged_paths);
         channel_close(channel);
         cleanup_close(&s.lock_fd);
         return 0;

@@ -316,6 +316,15 @@ const struct command cli_commands[] = {
          "  haven edit\n"
          "  EDITOR=nano haven edit --confirm 60s\n",
          command_apply},
+        {"copy", "[PATH...]", 0, 1024,
+         BIT(OPTION_DRY_RUN) | BIT(OPTION_YES) | BIT(OPTION_FORCE) | BIT(OPTION_JSON),
+         "copy the paths of the setting 'same' to the other nodes",
+         "Shows how the paths that groups list in 'same' differ on the other nodes, asks, and makes them equal\n"
+         "to this node's, with owners, modes and links. Each node keeps the files that are replaced or removed.\n"
+         "The files of a group's active node are replaced only with --force. Requires root.\n\n"
+         "  haven copy --dry-run\n"
+         "  haven copy --yes /etc/letsencrypt\n",
+         command_copy},
         {"reload", "", 0, 0, BIT(OPTION_CONFIRM), "reload the configuration on this node",
          "Validates the configuration file as 'haven check' does, and applies the file only if it is valid.\n"
          "Unchanged resources keep running. With --confirm, havend reverts to the previous configuration\n"
@@ -378,13 +387,15 @@ const struct command cli_commands[] = {
          "  haven import ldirectord /etc/ha.d/ldirectord.cf\n"
          "  haven import pacemaker /var/lib/pacemaker/cib/cib.xml\n",
          command_import},
-        {"firewall", "[FILE]", 0, 1, BIT(OPTION_NODE) | BIT(OPTION_REMOVE),
+        {"firewall", "[FILE]", 0, 1, BIT(OPTION_NODE) | BIT(OPTION_REMOVE) | BIT(OPTION_OPEN),
          "print nftables rules that protect cluster traffic",
          "Prints rules that allow only cluster nodes to send heartbeats and pings to the link addresses of\n"
-         "this node. The rules replace the table 'inet haven' and affect no other traffic. If another table\n"
-         "drops cluster traffic, you must allow that traffic in that table as well.\n"
+         "this node. The rules replace the table 'inet haven' and affect no other traffic. If your firewall\n"
+         "drops by default, --open prints the rules or commands that admit the other nodes.\n"
          "Does not require havend.\n\n"
          "  haven firewall | nft -f -\n"
+         "  haven firewall --open nftables | tee -a /etc/nftables.conf | nft -f -\n"
+         "  haven firewall --open ufw | sh\n"
          "  haven firewall -n beta new.conf\n"
          "  haven firewall --remove | nft -f -\n",
          command_firewall},
@@ -433,14 +444,17 @@ const struct command cli_commands[] = {
          "  haven init\n"
          "  haven init -n beta --state-dir /var/lib/haven\n",
          command_init},
-        {"invite", "[NODE [ADDRESS...]]", 0, 1 + LINKS_MAX, BIT(OPTION_NODE) | BIT(OPTION_WITHIN),
+        {"invite", "[NODE [ADDRESS...]]", 0, 1 + LINKS_MAX,
+         BIT(OPTION_NODE) | BIT(OPTION_WITHIN) | BIT(OPTION_WITNESS),
          "invite a new server to join the cluster",
          "Prints a 'haven join' command to run on the new server, and waits for that server. The command\n"
          "contains a one-time token that is valid for 10 minutes. The new server receives the configuration\n"
          "and the cluster key. If NODE is not in the configuration yet, NODE and its ADDRESS are added to\n"
          "the configuration after the new server has joined. Does not require havend.\n\n"
          "  haven invite                     any configured node that has not joined yet\n"
-         "  haven invite web2 192.168.0.2    an additional node\n",
+         "  haven invite web2 192.168.0.2    an additional node\n"
+         "  haven invite --witness           the witness\n"
+         "  haven invite web2 --witness      web2, and then the witness\n",
          command_invite},
         {"join", "ADDRESS [WORD]", 1, 2, 0,
          "join a cluster with the one-time token that 'haven invite' printed",

@@ -1,8 +1,10 @@
 /* Prints the nftables rules for `haven firewall`: sets of this node's and its peers' addresses, and an input
- * chain that uses them. */
+ * chain that uses them. Also prints the rules that open haven's ports in another firewall. */
 #include "tools/cli/firewall_rules.h"
 
+#include "base/text.h"
 #include "config/node_overrides.h"
+#include "config/resource_type.h"
 
 #include <string.h>
 
@@ -173,4 +175,106 @@ void firewall_print_rules(const struct config *c, int self, FILE *to)
                 if (has_address_family(c, self, families[i].family))
                         print_input_chain_rules(c, self, &families[i], to);
         fputs("        }\n}\n", to);
+}
+
+/* --- Opening the ports in an existing firewall --- */
+
+const char *const firewall_product_names[FIREWALL_PRODUCT_COUNT] = {"nftables", "ufw", "firewalld"};
+
+struct opening {
+        const struct config *config;
+        enum firewall_product product;
+        FILE *to;
+        uint8_t is_open[(UINT16_MAX + 1) / 8]; /* a bit for each TCP port that the nodes can reach already */
+};
+
+static void print_opening(const struct opening *o, const struct ip *from, const char *protocol, int first,
+                          int last)
+{
+        const char *family = from->family == AF_INET ? "4" : "6";
+        char address[IP_TEXT_SIZE], ports[16];
+
+        ip_format(from, address);
+        text_format(ports, sizeof(ports), "%d", first);
+        if (last != first)
+                text_format(ports, sizeof(ports), "%d%c%d", first, o->product == FIREWALL_UFW ? ':' : '-',
+                            last);
+        if (o->product == FIREWALL_NFTABLES)
+                fprintf(o->to,
+                        "insert rule inet filter input %s saddr %s %s dport %s accept comment \"haven\"\n",
+                        from->family == AF_INET ? "ip" : "ip6", address, protocol, ports);
+        else if (o->product == FIREWALL_UFW)
+                fprintf(o->to, "ufw allow proto %s from %s to any port %s comment haven\n", protocol, address,
+                        ports);
+        else
+                fprintf(o->to,
+                        "firewall-cmd --permanent --add-rich-rule='rule family=ipv%s source address=%s port port=%s protocol=%s accept'\n",
+                        family, address, ports, protocol);
+}
+
+static void open_for_nodes(struct opening *o, const char *purpose, const char *protocol, int first, int last)
+{
+        struct ip list[NODE_LINK_ADDRESSES_MAX];
+
+        if (strcmp(protocol, "tcp") == 0 && first == last) {
+                if (o->is_open[first / 8] & 1 << first % 8)
+                        return;
+                o->is_open[first / 8] |= (uint8_t)(1 << first % 8);
+        }
+        fprintf(o->to, "# %s\n", purpose);
+        for (int node = 0; node < (int)o->config->node_count; node++)
+                for (size_t f = 0; f < ARRAY_SIZE(families); f++)
+                        for (size_t i = 0, n = collect_node_addresses(o->config, node, families[f].family,
+                                                                      false, list);
+                             i < n; i++)
+                                print_opening(o, &list[i], protocol, first, last);
+}
+
+static void open_for_resource(struct opening *o, const struct config_resource *r)
+{
+        const char *type = config_resource_type_name(r->kind);
+        int port = r->kind == RESOURCE_MIRROR ? r->mirror.port : r->kind == RESOURCE_DRBD ? r->drbd.port : 0;
+
+        if (resource_kind_is_database(r->kind)) {
+                port = r->database.port ? r->database.port : r->kind == RESOURCE_POSTGRESQL ? 5432 : 3306;
+                if (!r->database.port)
+                        fprintf(o->to,
+                                "# If the server of %s %s does not use port %d, set 'port' in that section.\n",
+                                type, r->name, port);
+        }
+        if (port)
+                open_for_nodes(o, type, "tcp", port, port);
+        if (r->kind == RESOURCE_MIRROR && r->mirror.receivers && r->mirror.receivers[0])
+                fprintf(o->to, "# Also open TCP port %d for the receivers of the mirror.\n", port);
+        if (r->kind == RESOURCE_GLUSTER) {
+                open_for_nodes(o, type, "tcp", 24007, 24007);
+                open_for_nodes(o, "gluster bricks", "tcp", 49152, 60999);
+        }
+        if (config_director_of(r) && config_director_of(r)->sync_interface[0])
+                open_for_nodes(o, "connection synchronization of directors", "udp", 8848, 8848);
+}
+
+void firewall_print_openings(const struct config *c, enum firewall_product product, FILE *to)
+{
+        struct opening o = {.config = c, .product = product, .to = to};
+
+        fprintf(to,
+                "# cluster %s: admit the nodes to haven's ports; the ports for clients are not included\n",
+                c->cluster);
+        if (product == FIREWALL_NFTABLES)
+                fputs("# If your input chain is not 'inet filter input', change that name.\n", to);
+        open_for_nodes(&o, "heartbeats", "udp", c->port, c->port);
+        open_for_nodes(&o, "haven invite", "tcp", c->port, c->port);
+        for (size_t i = 0; c->arbiter.type == ARBITER_WITNESS && i < c->arbiter.target_count; i++)
+                print_opening(&o, &c->arbiter.target[i], "tcp", c->port, c->port);
+        if (c->apply != APPLY_NO)
+                open_for_nodes(&o, "haven apply and haven copy", "tcp", config_admin_port(c),
+                               config_admin_port(c));
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (size_t i = 0; i < g->resource_count; i++)
+                        open_for_resource(&o, &g->resource[i]);
+        if (c->arbiter.type == ARBITER_WITNESS)
+                fprintf(to, "# On the witness, open UDP port %u for the nodes.\n", c->arbiter.port);
+        if (product == FIREWALL_FIREWALLD)
+                fputs("firewall-cmd --reload\n", to);
 }

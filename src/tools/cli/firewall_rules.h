@@ -19,3 +19,10 @@
 void firewall_print_rules(const struct config *c, int self, FILE *to);
 /* Prints the commands that remove the table if it exists. */
 void firewall_print_removal(FILE *to);
+
+enum firewall_product { FIREWALL_NFTABLES, FIREWALL_UFW, FIREWALL_FIREWALLD, FIREWALL_PRODUCT_COUNT };
+extern const char *const firewall_product_names[FIREWALL_PRODUCT_COUNT];
+
+/* Prints what makes an existing firewall admit the traffic between the nodes: input for nft, or shell commands.
+ * The text is the same for all nodes. */
+void firewall_print_openings(const struct config *c, enum firewall_product product, FILE *to);

@@ -39,8 +39,10 @@ bool cli_check_referenced_files(const struct config *c, bool installed);
 bool cli_check_against_running(const struct arguments *a, const struct config *c);
 /* Warns on stderr if IP forwarding is off although a director needs it. Defined in check/director.c. */
 void cli_check_ip_forwarding(const struct config *c, int self);
-/* Warns on stderr about missing prerequisites of databases, and about systemd units that would start a
- * database server independently of haven. Defined in check/databases.c. */
+/* Warns on stderr about the systemd units that would start a service or a database server independently of
+ * haven. Defined in check/units.c. */
+void cli_check_competing_units(const struct config *c, int self);
+/* Warns on stderr about missing prerequisites of databases. Defined in check/databases.c. */
 void cli_check_databases(const struct config *c, int self);
 
 /* The maximum I/O latencies for a shared disk that serves as the quorum tiebreaker (arbiter). In one

@@ -197,6 +197,23 @@ static void partial_bundle_is_rejected(void **state)
         free(bytes);
 }
 
+static void witness_bundle_matches_its_sample(void **state)
+{
+        static const char sample[] = "\2\0\4shop\4web1\0\0\1\200\0\0\0\0041 ab\0\33\35";
+        struct join_bundle p = {.cluster = "shop", .inviter = "web1", .witness_port = 6941}, q;
+        size_t n;
+
+        p.key = (struct join_file){.mode = 0600, .bytes = (const uint8_t *)"1 ab", .size = 4};
+        uint8_t *bytes = join_bundle_encode(&p, &n);
+        assert_int_equal(n, sizeof(sample) - 1);
+        assert_memory_equal(bytes, sample, n);
+        assert_int_equal(join_bundle_decode(bytes, n, &q), 0);
+        assert_int_equal(q.witness_port, 6941);
+        for (size_t i = 0; i < n; i++)
+                assert_int_equal(join_bundle_decode(bytes, i, &q), -EBADMSG);
+        free(bytes);
+}
+
 /* --- a node more in a file --- */
 
 static void print_mistake(void *user, const char *file, int line, const char *text)
@@ -322,6 +339,7 @@ int main(void)
                 cmocka_unit_test(wrong_token_exchanges_no_data),
                 cmocka_unit_test(flipped_bit_is_rejected),
                 cmocka_unit_test(partial_bundle_is_rejected),
+                cmocka_unit_test(witness_bundle_matches_its_sample),
                 cmocka_unit_test(node_is_inserted_into_the_configuration),
                 cmocka_unit_test(files_are_installed_and_rolled_back),
         };

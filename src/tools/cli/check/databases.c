@@ -1,5 +1,5 @@
 /* The part of `haven check` that inspects the databases on this machine. It warns about missing
- * prerequisites, and about systemd units that would start the database server independently of haven. */
+ * prerequisites, and about settings and tables that do not suit replication. */
 #include "tools/cli/offline.h"
 
 #include "api/print.h"
@@ -14,7 +14,6 @@
 #include "state/paths.h"
 
 #include <errno.h>
-#include <glob.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -218,30 +217,6 @@ static void cli_check_unlogged_tables(const struct config_resource *r)
 
 /* --- Prerequisites --- */
 
-#define ENABLED_UNITS_GLOB "/etc/systemd/system/*.wants/"
-
-/* Warns if a systemd unit of the database server is enabled, because only haven may start the server.
- * Distribution packages enable these units on installation. */
-static void warn_about_enabled_units(const struct config_resource *r)
-{
-        bool postgresql = r->kind == RESOURCE_POSTGRESQL;
-        glob_t found;
-
-        if (glob(postgresql ? ENABLED_UNITS_GLOB "postgresql*.service"
-                            : ENABLED_UNITS_GLOB "{mariadb,mysql}*.service",
-                 GLOB_BRACE, NULL, &found) != 0)
-                return;
-        for (size_t i = 0; i < found.gl_pathc; i++) {
-                const char *unit = strrchr(found.gl_pathv[i], '/') + 1;
-                fprintf(stderr,
-                        "on this machine: %s %s: %s is enabled in systemd, but it must be started only by "
-                        "haven; run: systemctl disable --now %.*s\n",
-                        config_resource_type_name(r->kind), r->name, unit, (int)(strrchr(unit, '.') - unit),
-                        unit);
-        }
-        globfree(&found);
-}
-
 /* Warns if DRBD's tools or the backing device are missing. */
 static void check_drbd_prerequisites(const struct config_resource *r)
 {
@@ -285,7 +260,6 @@ static void check_database_prerequisites(const struct config_resource *r)
                 fprintf(stderr,
                         "on this machine: %s %s: the configuration file %s is missing; create the file, or correct the 'config' setting\n",
                         kind, r->name, config_as_database(r)->config_file);
-        warn_about_enabled_units(r);
         if (r->kind == RESOURCE_MARIADB)
                 warn_nontransactional_tables(r);
         if (r->kind == RESOURCE_POSTGRESQL)

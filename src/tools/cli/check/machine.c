@@ -522,6 +522,7 @@ bool cli_check_referenced_files(const struct config *c, bool installed)
         cli_check_ping_targets(c, self);
         cli_check_ip_forwarding(c, self);
         cli_check_services(c, self);
+        cli_check_competing_units(c, self);
         check_web_files(&c->web);
         check_accounts_exist("operators", c->operators, c->operator_count);
         check_accounts_exist("viewers", c->viewers, c->viewer_count);

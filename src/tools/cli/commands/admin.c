@@ -1,4 +1,4 @@
-/* `haven apply`, `haven edit`, `haven rotate-key` and `haven report`. This file checks the arguments; haven-admin does the
+/* `haven apply`, `haven edit`, `haven copy`, `haven rotate-key` and `haven report`. This file checks the arguments; haven-admin does the
  * work (tools/admin/admin.h). */
 #include "tools/cli/connection.h"
 
@@ -134,6 +134,27 @@ enum cli_status cli_confirm_apply(const struct arguments *a)
                 return cli_fail("cannot run haven-admin: %s", strerror(-status));
         return cli_result_mark_changed_if_ok(WIFEXITED(status) ? (enum cli_status)WEXITSTATUS(status)
                                                                : CLI_FAILED);
+}
+
+enum cli_status command_copy(const struct command *command, const struct arguments *a)
+{
+        json_t *paths;
+
+        if (a->given[OPTION_JSON] && !a->given[OPTION_YES] && !a->given[OPTION_DRY_RUN])
+                return command_usage_error(command, "--json requires --yes or --dry-run");
+        paths = json_array();
+        for (int i = 0; i < a->count; i++) {
+                size_t n = strlen(a->positional[i]);
+                n -= n > 1 && a->positional[i][n - 1] == '/'; /* as the shell's completion writes it */
+                if (json_array_append_new(paths, json_stringn(a->positional[i], n)) != 0) {
+                        json_decref(paths);
+                        return exec_haven_admin(a, "copy", NULL);
+                }
+        }
+        return exec_haven_admin(a, "copy",
+                                json_pack("{s:o, s:b, s:b, s:b}", "paths", paths, "dry_run",
+                                          a->given[OPTION_DRY_RUN], "yes", a->given[OPTION_YES], "force",
+                                          a->given[OPTION_FORCE]));
 }
 
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a)

@@ -1,6 +1,7 @@
 /* `haven init`, `haven firewall` and `haven keygen`: prepare a node, without a running havend. */
 #include "tools/cli/cli.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "net/heartbeat/key.h"
 #include "state/state_file.h"
@@ -65,12 +66,24 @@ enum cli_status command_init(const struct command *command, const struct argumen
 enum cli_status command_firewall(const struct command *command, const struct arguments *a)
 {
         char node[NAME_SIZE];
+        int product = a->given[OPTION_OPEN] ? text_index(a->value[OPTION_OPEN], firewall_product_names,
+                                                         FIREWALL_PRODUCT_COUNT)
+                                            : 0;
 
+        if (product < 0)
+                return command_usage_error(command, "--open: '%s' is not nftables, ufw or firewalld",
+                                           a->value[OPTION_OPEN]);
+        if (a->given[OPTION_OPEN] && (a->given[OPTION_REMOVE] || a->given[OPTION_NODE]))
+                return command_usage_error(command, "--open cannot be combined with --remove or --node");
         if (a->given[OPTION_REMOVE]) {
                 firewall_print_removal(stdout);
                 return CLI_OK;
         }
         auto_config struct config *c = cli_load_config(a);
+        if (c && a->given[OPTION_OPEN]) {
+                firewall_print_openings(c, (enum firewall_product)product, stdout);
+                return CLI_OK;
+        }
         if (!c || !cli_get_local_node_name(a, c, node))
                 return CLI_FAILED;
         int self = config_find_node(c, node);

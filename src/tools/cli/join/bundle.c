@@ -11,11 +11,15 @@
 /* Format of a bundle: version u8, flags u8, `cluster`, `inviter` and `node` as strings, the key as a file,
  * the number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.
  *
+ * A bundle for a witness has its own version, which earlier releases reject. It has no files, and ends with the
+ * witness's port u16.
+ *
  * Format of a file: path string, mode u16, length u32, and the contents. */
 #define BUNDLE_VERSION         1
+#define BUNDLE_VERSION_WITNESS 2
 #define FLAG_CLUSTER_STARTED   1
 #define FILE_HEADER_SIZE_MAX   (1 + PATH_SIZE + 2 + 4)
-#define BUNDLE_HEADER_SIZE_MAX (3 + 3 * (1 + NAME_SIZE))
+#define BUNDLE_HEADER_SIZE_MAX (5 + 3 * (1 + NAME_SIZE))
 
 static void encode_file(struct writer *w, const struct join_file *f)
 {
@@ -44,7 +48,7 @@ uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
         if (!bytes)
                 return NULL;
         writer_init(&w, bytes, capacity);
-        writer_put_u8(&w, BUNDLE_VERSION);
+        writer_put_u8(&w, bundle->witness_port ? BUNDLE_VERSION_WITNESS : BUNDLE_VERSION);
         writer_put_u8(&w, bundle->cluster_started ? FLAG_CLUSTER_STARTED : 0);
         writer_put_text(&w, bundle->cluster);
         writer_put_text(&w, bundle->inviter);
@@ -53,6 +57,8 @@ uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
         writer_put_u8(&w, (uint8_t)bundle->file_count);
         for (size_t i = 0; i < bundle->file_count; i++)
                 encode_file(&w, &bundle->file[i]);
+        if (bundle->witness_port)
+                writer_put_u16(&w, bundle->witness_port);
         *ret_n = (size_t)(w.at - bytes);
         return bytes;
 }
@@ -70,7 +76,9 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_p
         reader_get_text(&r, bundle.node, sizeof(bundle.node));
         decode_file(&r, &bundle.key);
         bundle.file_count = reader_get_u8(&r);
-        if (r.failed || version != BUNDLE_VERSION || bundle.file_count == 0 ||
+        if (version == BUNDLE_VERSION_WITNESS && bundle.file_count == 0)
+                bundle.witness_port = reader_get_u16(&r);
+        if (r.failed || (!bundle.witness_port && (version != BUNDLE_VERSION || bundle.file_count == 0)) ||
             bundle.file_count > CONFIG_FILES_MAX)
                 return -EBADMSG;
         for (size_t i = 0; i < bundle.file_count; i++)

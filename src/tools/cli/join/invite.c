@@ -46,6 +46,7 @@ struct invitation {
         int self;
         /* the invited node, as an index into `config->node`; -1 admits any configured node */
         int invited_node;
+        bool for_witness; /* The invited machine becomes the witness instead of a node. */
         int listen_fd;
         span lifetime;
         char address[IP_TEXT_SIZE + 12]; /* this node's address, as the user must type it for `haven join` */
@@ -164,6 +165,12 @@ static bool invite_select_node(struct invitation *invite, const struct arguments
 {
         if (config_find_node(invite->config, self) < 0)
                 cli_fail("%s has no node '%s'; specify the local node with -n", invite->path, self);
+        else if (a->given[OPTION_WITNESS] && invite->config->arbiter.type != ARBITER_WITNESS)
+                cli_fail(
+                        "%s has no witness; add a section such as 'arbiter witness { address = {192.168.0.9} }'",
+                        invite->path);
+        else if (a->given[OPTION_WITNESS] && a->count == 0)
+                return true;
         else if (a->count > 0 && config_hostname_matches(self, a->positional[0]))
                 cli_fail("cannot invite %s: it is the local node; specify the name of the new server", self);
         else if (a->count > 0)
@@ -187,14 +194,21 @@ static bool is_node_online(const struct invitation *invite, const char *name)
 }
 
 /* Decides whether the machine with the host name `host` may join. If so, returns the index of its node in
- * `invite->config`. Otherwise writes the reason to `why` and returns -1. */
+ * `invite->config`, or NODES_MAX for the witness. Otherwise writes the reason to `why` and returns -1. */
 static int invite_authorize_host(const struct invitation *invite, const char *host, char *why, size_t size)
 {
         const struct config *c = invite->config;
         const char *self = c->node[invite->self].name;
         int node = config_find_node_by_hostname(c, host);
 
-        if (invite->invited_node >= 0 && node != invite->invited_node)
+        if (invite->for_witness && node < 0)
+                return NODES_MAX;
+        if (invite->for_witness)
+                snprintf(
+                        why, size,
+                        "%s invited a witness, but '%s' is a node of the cluster; run the join command on a third machine",
+                        self, host);
+        else if (invite->invited_node >= 0 && node != invite->invited_node)
                 snprintf(why, size,
                          "%s invited %s, but the host name of the joining machine is '%s'; run 'hostnamectl "
                          "set-hostname %s' on the joining machine, then repeat the join command",
@@ -317,9 +331,12 @@ static uint8_t *invite_build_bundle(const struct invitation *invite, int node, s
 
         text_copy(bundle.cluster, sizeof(bundle.cluster), c->cluster);
         text_copy(bundle.inviter, sizeof(bundle.inviter), c->node[invite->self].name);
-        text_copy(bundle.node, sizeof(bundle.node), c->node[node].name);
+        if (invite->for_witness)
+                bundle.witness_port = c->arbiter.port;
+        else
+                text_copy(bundle.node, sizeof(bundle.node), c->node[node].name);
         bundle.key.bytes = read_whole_file(c->key_path, &bundle.key.size, &bundle.key.mode);
-        if (add_config_files(invite, &bundle) && bundle.key.bytes)
+        if ((invite->for_witness || add_config_files(invite, &bundle)) && bundle.key.bytes)
                 bytes = join_bundle_encode(&bundle, ret_n);
         for (size_t i = 0; i < bundle.file_count; i++)
                 free((void *)bundle.file[i].bytes);
@@ -415,6 +432,10 @@ static void print_peer_update_instructions(const struct invitation *invite, int 
 
 static enum cli_status complete_join(const struct invitation *invite, int node)
 {
+        if (invite->for_witness) {
+                puts("the witness has received the key");
+                return CLI_OK;
+        }
         const char *name = invite->config->node[node].name;
         bool led = invite_is_cluster_started(invite), runs = true, everywhere = false;
 
@@ -534,7 +555,9 @@ static void print_join_command(const struct invitation *invite, const char *word
         const char *before = "";
         char duration[DURATION_TEXT_SIZE];
 
-        for (int i = 0; i < (int)c->node_count; i++)
+        if (invite->for_witness)
+                fputs("the witness", stdout);
+        for (int i = 0; !invite->for_witness && i < (int)c->node_count; i++)
                 if (i != invite->self && (invite->invited_node < 0 || i == invite->invited_node)) {
                         printf("%s%s", before, c->node[i].name);
                         before = " or ";
@@ -614,7 +637,12 @@ enum cli_status command_invite(const struct command *command, const struct argum
         if (cli_get_local_node_name(a, invite.config, self) && invite_select_node(&invite, a, self) &&
             ensure_cluster_key(&invite)) {
                 invite.self = config_find_node(invite.config, self);
+                invite.for_witness = a->given[OPTION_WITNESS] && a->count == 0;
                 status = cli_result_mark_changed_if_ok(run_invitation(&invite));
+                if (status == CLI_OK && a->given[OPTION_WITNESS] && !invite.for_witness) {
+                        invite.for_witness = true;
+                        status = run_invitation(&invite);
+                }
         }
         config_free(invite.config);
         free(invite.old_text);

@@ -3,7 +3,11 @@
 #include "tools/cli/connection.h"
 
 #include "base/child/connect.h"
+#include "base/child/process.h"
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/text.h"
+#include "config/witness_config.h"
 #include "state/paths.h"
 #include "state/state_file.h"
 #include "tools/cli/join/bundle.h"
@@ -217,6 +221,69 @@ static void print_services_not_to_enable(const struct install_context *install)
                 putchar('\n');
 }
 
+/* --- becoming a witness --- */
+
+/* Stores the key, and adds the cluster to witness.conf. Whatever serves another cluster stays as it is. */
+static bool install_witness_files(struct install_context *install)
+{
+        static struct witness_config present;
+        const struct join_bundle *b = install->bundle;
+        char path[PATH_SIZE], key[PATH_SIZE], name[NAME_SIZE + 8], port[32] = "";
+        auto_free char *old = NULL, *text = NULL;
+
+        text_format(name, sizeof(name), "%s.key", b->cluster);
+        if (!text_is_valid_name(b->cluster) ||
+            resolve_local_path(cli_default_config_path(), "witness.conf", path) < 0 ||
+            resolve_local_path(path, name, key) < 0)
+                return set_install_error(install, "the name of the cluster cannot be used as a file name");
+        bool exists = file_read_all(path, JOIN_MESSAGE_SIZE_MAX, &old) != -ENOENT, listed = false;
+        if (exists && (!old || witness_config_load(path, &present, config_error_to_stderr, NULL) != 0))
+                return set_install_error(install, "%s is invalid; correct or remove that file", path);
+        if (exists && present.port != b->witness_port)
+                return set_install_error(
+                        install,
+                        "this witness uses port %u; set that port in the cluster's 'arbiter' section",
+                        present.port);
+        for (size_t i = 0; i < present.cluster_count; i++)
+                if (strcmp(present.cluster[i].name, b->cluster) == 0)
+                        listed = text_copy(key, sizeof(key), present.cluster[i].key_path);
+        if (access(key, F_OK) == 0 && !file_has_content(key, b->key.bytes, b->key.size))
+                return set_install_error(
+                        install, "%s has another key; remove that file if no other cluster uses it", key);
+        if (!exists && b->witness_port != WITNESS_PORT)
+                text_format(port, sizeof(port), "port = %u\n", b->witness_port);
+        int n = asprintf(&text, "%s%scluster %s { key = \"%s\" }\n", exists ? old : port,
+                         old && old[0] && old[strlen(old) - 1] != '\n' ? "\n" : "", b->cluster, key);
+        if (n < 0)
+                abort();
+        return install_bundle_file(install, key, &b->key, 0600) &&
+               (listed || install_bundle_file(
+                                  install, path,
+                                  &(struct join_file){.bytes = (uint8_t *)text, .size = (size_t)n}, 0644)) &&
+               (witness_config_load(path, &present, config_error_to_stderr, NULL) == 0 ||
+                set_install_error(install, "the cluster cannot be added to %s (see the errors above)", path));
+}
+
+/* A witness reads its configuration only when it starts. Its votes are on disk, so a restart is safe. */
+static enum cli_status start_witness(const struct join_bundle *b)
+{
+        char *argv[] = {"/bin/sh", "-c",
+                        "systemctl --quiet enable haven-witness && systemctl restart haven-witness", NULL};
+
+        printf("this machine is now the witness of cluster %s; the nodes must reach its UDP port %u\n",
+               b->cluster, b->witness_port);
+        fflush(stdout);
+        if (access("/run/systemd/system", F_OK) != 0)
+                puts("next, start or restart on this machine: havend --witness");
+        else if (child_wait(child_spawn(&(struct child_spawn){.argv = argv})) != 0)
+                return cli_fail("cannot start the witness; see 'journalctl -u haven-witness'");
+        else
+                puts("started haven-witness.service, and enabled it");
+        return CLI_OK;
+}
+
+/* --- installing either role --- */
+
 static enum cli_status install_bundle(const struct join_message *m, int fd)
 {
         struct join_bundle bundle;
@@ -225,8 +292,10 @@ static enum cli_status install_bundle(const struct join_message *m, int fd)
         if (join_bundle_decode(m->bytes, m->size, &bundle) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
-        bool good = install_config_files(&install) && install_cluster_key(&install) &&
-                    move_old_cluster_state_to_backup(&install) && check_installed_config(&install);
+        bool good = bundle.witness_port ? install_witness_files(&install)
+                                        : install_config_files(&install) && install_cluster_key(&install) &&
+                                                  move_old_cluster_state_to_backup(&install) &&
+                                                  check_installed_config(&install);
         if (!good)
                 join_undo_install(&install.undo_log);
         join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, install.error);
@@ -235,6 +304,8 @@ static enum cli_status install_bundle(const struct join_message *m, int fd)
                 return cli_fail("cannot join, and nothing was changed on this machine: %s", install.error);
         }
         cli_result_mark_changed();
+        if (bundle.witness_port)
+                return start_witness(&bundle);
         printf("this machine is now node %s of cluster %s\n", bundle.node, bundle.cluster);
         for (size_t i = 0; i < install.undo_log.count; i++)
                 if (install.undo_log.entry[i].backup_path[0])
