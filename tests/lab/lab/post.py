@@ -39,8 +39,8 @@ begin retry
 class Post:
     """A machine with Debian's exim, which puts every mail into one mailbox."""
 
-    def __init__(self, lab):
-        self.machine = lab.add_client("post")
+    def __init__(self, lab, machine=None):
+        self.machine = machine or lab.add_client("post")
         self.directory = os.path.join(self.machine.directory, "mail")
         os.makedirs(os.path.join(self.directory, "spool"))
         for path in (lab.directory, self.machine.directory):
