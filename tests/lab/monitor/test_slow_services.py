@@ -1,6 +1,7 @@
 """Slow is not dead: checks with default settings against slow pages, maintenance pages and an administrator's restart."""
 import json
 import os
+import signal
 import sys
 
 import pytest
@@ -123,6 +124,20 @@ def test_restart_by_the_administrator_is_no_failure(lab, servers):
         assert count(c, HARM) == before, verb
     pages.set_mode(control(lab), "error")
     wait_for(lambda: count(c, {"group-broken"}), 30, "a failure after the restart counts")
+
+
+def test_hung_programs_are_replaced_without_their_stop_timeout(lab, servers):
+    """A suspended process exits when it is resumed, and a warm unit that ignores its stop is killed."""
+    unit = "[Service]\nExecStart=%s\nExecStop=/bin/sleep 3600\nTimeoutStopSec=1h\n" % " ".join(command(lab))
+    c = servers(units={"shop": unit}, timing=NO_DEATH, groups=[group(
+        "service shop { warm = yes  stop-timeout = 1h }\n"
+        'process job { command = "/usr/bin/sleep 3000"  stop-timeout = 1h }\n' + CHECK % "")])
+    start(c)
+    c.machine("alpha").kill(c.machine("alpha").pids("sleep"), signal.SIGSTOP)
+    c["alpha"].sh("systemctl kill -s STOP shop")
+    wait_for(lambda: count(c, {"group-restarted"}), 60, "the restart")
+    wait_check(c["alpha"], " up ")
+    c["alpha"].sh("sed -i /^ExecStop/d /usr/lib/systemd/system/shop.service; systemctl daemon-reload")
 
 
 @pytest.mark.skipif(not os.path.exists(os.path.join(build(), "bin", "haven-nft")), reason="haven is built without libnftables")

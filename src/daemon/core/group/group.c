@@ -454,6 +454,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 /* A check is expected to fail during a restart, and begins again afterwards. */
                 if (!engine_is_restarting(core->engine, group))
                         core_verification_on_failure(core, group);
+                if (check_is_stalled(result->condition))
+                        engine_on_hang(core->engine, group);
                 on_check_down(core, group, bit, text);
                 break;
         }
