@@ -39,7 +39,7 @@ of a *node* without *penalty*, or a check of an *everywhere* group. An *anycast*
 
 ## Maintenance and restarts
 
-In these cases, a check is reported as down, but haven restarts and moves nothing, and a group's check sends no notification:
+In these cases, a check is reported as down, but haven restarts and moves nothing. A group's check becomes a problem after 20s.
 
 - An *http* check gets status 503 with a Retry-After header. This applies for ten minutes, whatever the value of the header. It does not
   apply while haven verifies a switchover. A *pool* still prefers its other servers, and an *anycast* address is withdrawn.

@@ -122,6 +122,7 @@ def test_restart_by_the_administrator_is_no_failure(lab, servers):
         c["alpha"].sh("systemctl %s shop" % verb)
         wait_check(c["alpha"], " up ")
         assert count(c, HARM) == before, verb
+        assert "group-check-down" not in c["alpha"].log(), "a routine restart is no problem"
     pages.set_mode(control(lab), "error")
     wait_for(lambda: count(c, {"group-broken"}), 30, "a failure after the restart counts")
 

@@ -345,6 +345,9 @@ static const char *remedy_for_failed_check(enum probe_reason reason)
         return NULL;
 }
 
+/* A restart or a maintenance page that ends within this time notifies nobody. */
+#define ROUTINE_OUTAGE_MAX span_s(20)
+
 static void raise_failed_check_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
@@ -374,8 +377,11 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
                     cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self,
                                                 to->now) != GROUP_STARTED)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
+                bool is_excused = core->started[group].excused_checks & 1U << i;
+                if (is_excused && span_between(result.since, to->now).us < ROUTINE_OUTAGE_MAX.us)
+                        p->confirmed = false;
                 const char *remedy =
-                        core->started[group].excused_checks & 1U << i
+                        is_excused
                                 ? "wait for the maintenance or the restart of the service to end; haven acts if it takes too long"
                                 : remedy_for_failed_check(result.reason);
                 if (remedy)
