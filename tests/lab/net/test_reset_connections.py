@@ -127,11 +127,11 @@ def wait_reported(node, count):
 
 
 class Site:
-    def __init__(self, lab, cluster, nodes=2, body="", start=True, **named):
+    def __init__(self, lab, cluster, nodes=2, body="", start=True, warm="no", **named):
         self.lab, self.server = lab, program(lab, "server", SERVER)
-        self.process = "process server { command = %s  ready-after = 500ms }\n" % self.server
+        process = "process server { command = %s  ready-after = 500ms  warm = %s }\n" % (self.server, warm)
         group = "group web {\nnodes = {%s}\nfailback = manual\n%s%s\n%s}\n" % (
-            ", ".join(NAMES[:nodes]), self.process, body,
+            ", ".join(NAMES[:nodes]), process, body,
             "address %s/24 { device = front }\naddress %s/64 { device = front }\n" % ADDRESSES)
         self.c = cluster(nodes=nodes, arbiter="ping" if nodes == 2 else "none", groups=[group], service=None, **named)
         self.client = lab.add_client()
@@ -277,6 +277,21 @@ def test_connections_of_a_resumed_group_continue(lab, cluster):
     wait_released(connections)
 
 
+def test_kept_connections_are_reset_only_when_their_node_fails(lab, cluster):
+    s = Site(lab, cluster, body="keep-connections = 10m", warm="yes", watch=False)
+    kept = s.connect()
+    wait_known(s.c["beta"], kept)
+    add_rule(s.client, "input", "tcp dport { %s } tcp flags & syn == syn counter" % ", ".join(str(each.getsockname()[1]) for each in kept))
+    s.c.move_when_fit("web", "beta")
+    s.c.wait_group("web", "beta")
+    new = s.connect(1)
+    wait_known(s.c["alpha"], new)
+    assert served_by(kept) == {"alpha"} and "counter packets 0 " in s.client.run("nft", "list", "ruleset").stdout
+    s.c.power_cut("alpha")
+    wait_released(kept)
+    assert served_by(new) == {"beta"}
+
+
 def test_a_new_connection_with_the_same_ports_continues(lab, cluster):
     gate = os.path.join(lab.directory, "gate")
     s = Site(lab, cluster, body="notify = " + program(lab, "notify", "#!/bin/sh\nwhile [ -e %s ]; do sleep 0.1; done\n" % gate))
@@ -401,6 +416,17 @@ def test_the_list_is_sent_while_the_nodes_have_different_first_keys(lab, cluster
         for name in names:
             s.c.haven("reload", node=name)
             wait_known(s.c["beta"], s.connect(1))
+
+
+def test_the_setting_turns_it_off(lab, cluster):
+    s = Site(lab, cluster)
+    connections = s.connect()
+    wait_known(s.c["beta"], connections)
+    s.c.reconfigure(s.c.text.replace("failback = manual", "failback = manual\nreset-connections = no"))
+    for name in ("alpha", "beta"):
+        s.c.haven("reload", node=name)
+        wait_for(lambda n=name: not s.c.machine(n).pids("haven-tcp"), 30, "haven-tcp exits")
+    assert served_by(connections) == {"alpha"}
 
 
 @pytest.mark.skipif(not os.environ.get("HAVEN_EARLIER_BUILD"), reason="HAVEN_EARLIER_BUILD is not set")
