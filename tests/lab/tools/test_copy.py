@@ -54,8 +54,8 @@ def test_differences_are_reported_shown_and_copied(cluster):
         "main.conf": "content", "key": "content", "empty": "mode", "link": "content", "conf.d": "type", "conf.d/a": "remove",
         "stray": "remove", "binary": "type", "binary/x": "remove"}
     saved = result["saved"]["beta"]
-    assert s.sh("beta", "stat -c %%a %s; cd %s/mnt/app; cat main.conf key stray link; stat -c '%%a %%U' key main.conf" % (saved, saved)) == \
-        "700\nworkers 4\nold-key\nstray\na\n600 root\n644 nobody\n"
+    kept = s.sh("beta", "cd %s; stat -c %%a .; cd mnt/app; cat main.conf key stray link; stat -c '%%a %%U' key main.conf" % saved)
+    assert kept == "700\nworkers 4\nold-key\nstray\na\n600 root\n644 nobody\n"
     assert not s.equal()
     s.copy("--yes")
     s.c.power_cut("beta")
