@@ -17,6 +17,7 @@ from lab.routing import PROGRAMS, VIP, VIP6, RoutedNetwork
 from lab.rtnl import enter_namespace
 from lab.tools import run
 from test_detach import program
+from test_links import lay_cable
 
 PORT, PUBLISHED = 7010, 8080
 ADDRESSES = ("10.77.0.111", "fd77::111")
@@ -407,6 +408,18 @@ def test_a_list_that_cannot_reach_the_standby_is_reported(lab, cluster):
     wait_cleared(s.c, "connections-not-tracked")
     s.fail_over(connections)
     wait_released(connections)
+
+
+@pytest.mark.parametrize("links", [("address = {fd77:1::1}", "address = {fd77:1::2}"),
+                                   ("address = {10.77.0.1, fe80::a}", "address = {10.77.0.2, fe80::b}"),
+                                   ("multicast = {10.77.1.1}", "multicast = {10.77.1.2}")], ids=["ipv6", "link-local", "multicast"])
+def test_the_list_is_sent_on_every_kind_of_network_link(lab, cluster, links):
+    s = Site(lab, cluster, start=False, addresses=False, links=dict(zip(NAMES, links)))
+    lay_cable(s.c)
+    add_rule(s.c.machine("beta"), "input", "iifname front " + LISTS + "drop")  # The list must change to the link-local link.
+    s.start()
+    wait_known(s.c["beta"], s.connect(100))
+    assert "rejecting packets" not in s.c["beta"].log()
 
 
 def test_the_list_is_sent_while_the_nodes_have_different_first_keys(lab, cluster):
