@@ -591,8 +591,8 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
                                  cluster_node_name(c, a->owner));
                 state_reason_add_advice(
                         r,
-                        "fix the cause there; haven keeps trying, on the other nodes every 10 minutes ('haven clear %s': now; 'haven maintenance group %s on': never)",
-                        c->settings->group[g].name, c->settings->group[g].name);
+                        "fix the cause there; haven also tries the other nodes every 10 minutes, unless you run 'haven maintenance group %s on'",
+                        c->settings->group[g].name);
         }
         if (current && h.state == OWNERSHIP_FAILED)
                 return GROUP_FAILED;

@@ -8,8 +8,9 @@ import databases
 import databases_haven
 from databases_haven import ENGINES, GROUP
 from lab import wait_for
-from lab.health import problems, wait_problem
+from lab.health import problems, wait_healthy, wait_problem
 from lab.remedies import PATIENCE, printed, run_on
+from mirror_site import WWW, Site
 
 from test_ready_storage import attach, sh, shared  # noqa: F401 (fixtures)
 
@@ -158,6 +159,24 @@ def test_a_service_that_starts_nowhere_recovers_beside_an_earlier_release(reques
     assert databases.check([writer]) > 0
 
 
+def test_a_mirror_replicates_a_repair_while_its_service_starts_nowhere(cluster):
+    """The service counts as started before it exits."""
+    s = Site(cluster, resources='process app { command = "/bin/sh -c \'while test ! -e %s/bad; do sleep 0.1; done; exit 1\'" }' % WWW)
+    wait_healthy(s.c)
+    s.sh("alpha", "touch bad")
+    holder = wait_held(s.c)
+    other = "alpha" if holder == "beta" else "beta"
+    epoch = s.group(holder)["epoch"]
+    s.sh(holder, "echo corrected >index.html")
+    s.mirror(holder, "wait", "--timeout", "60s")
+    assert s.sh(other, "cat index.html") == "corrected\n"
+    assert (wait_held(s.c), s.group(holder)["epoch"]) == (holder, epoch)
+    s.c.power_cut(holder)
+    s.c.wait_status(lambda status: "its storage stays on " + other in status["groups"][0]["text"], "the survivor has the files", [other])
+    s.sh(other, "rm bad")
+    s.c.wait_group("site", other)
+
+
 def break_service(lab, make_cluster):
     """Returns a pair whose service cannot start because of a file on the shared disk, and the node that has the disk."""
     script = Path(lab.directory, "export")
@@ -188,7 +207,7 @@ def test_the_commands_in_the_status_of_a_held_group_work(lab, shared):  # noqa: 
     sh(c, holder, "mountpoint /mnt/data")
     run_on(c, holder, maintenance.replace(" on", " off"))
     assert wait_held(c) == holder
-    run_on(c, holder, printed(c, holder, "marked-failed", "clear")[0], check=False)
+    run_on(c, holder, printed(c, holder, "group-failed", "clear")[0], check=False)
     wait_for(lambda: wait_held(c) == other, PATIENCE, c.story)
     assert c[holder].stop() == 0
     c[holder].start()
