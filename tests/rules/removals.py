@@ -220,7 +220,7 @@ REMOVALS = [
     ("a group is ready before its database is", 16, T,
      "(is_preparing_for_switchover(c, g) || migration_delays_ready_report(c, g))", "!t->warm_ready", "replication-declined-switchover-stops-nothing"),
     ("a declined switchover is not canceled", 16, GA,
-     "        if (is_switchover_declined(c, g, a)) {", "        if (false && is_switchover_declined(c, g, a)) {", "replication-declined-switchover-stops-nothing"),
+     "|| is_switchover_declined(c, g, a))", ")", "replication-declined-switchover-stops-nothing"),
     ("a node told to release what it never held says nothing", 17, T,
      "        if (a->from != NODE_NONE && is_self(c, a->from))\n                ownership_seal_epoch(t, a->from_epoch);\n", "", "released-then-rebooted-same-epoch"),
     ("a restarted core revives what was being let go", 18, T,
@@ -402,7 +402,7 @@ REMOVALS = [
      "        if (should_await_ready_nodes(c, q, p))\n                return;\n", "", "switch-restart-moves-nothing"),
     ("a late answer that it has started revives what is stopping", 35, "src/cluster/groups/ownership_event.c",
      "        case CLUSTER_EV_STARTED:\n"
-     "                return t->state == OWNERSHIP_STARTING && t->freezing.phase == FREEZE_NONE &&\n"
+     "                return (t->state == OWNERSHIP_STARTING || t->held) && t->freezing.phase == FREEZE_NONE &&\n"
      "                       epoch_equal(t->epoch, event->epoch);",
      "        case CLUSTER_EV_STARTED: return true;", "stopped-while-it-starts"),
     ("a copy counts though the engine has not waited for it", "K1", K,
@@ -434,7 +434,7 @@ REMOVALS = [
      "                s.wait = k->request.wait | k->joining;\n",
      "                s.wait = k->primary_reported ? k->request.wait | k->joining : 0;\n", COPIES),
     ("an engine that has ended keeps its epoch", "K5", "src/cluster/groups/ownership_event.c",
-     "        ownership_stop_group(c, g, why);\n        c->ownership[g].primary_exited = true;\n", "        c->ownership[g].primary_exited = true;\n", "replication-crash-promotes-replica"),
+     "        ownership_stop_group(c, g, why);\n        t->primary_exited = true;\n", "        t->primary_exited = true;\n", "replication-crash-promotes-replica"),
     ("what a core asked for is forgotten with it", "K6", T,
      "                replication_restore_sync_set_request(c, (uint8_t)g, &was->sync_request);\n", "", "random --copies --arbiter all"),
     ("two requests have one number", "K6", K,
