@@ -61,12 +61,16 @@ order.
 *keep-connections* = _TIME_
 	How long established TCP connections continue on the former node after a switchover, a failback or *haven standby*. New connections go
 	to the new node at once. The remaining connections are reset when the time has passed, when the former node loses its lease, or when its
-	havend stops or restarts. Range: 0s to 24h. Default: 0s.
+	havend stops. They survive *haven restart*. Range: 0s to 24h. Default: 0s.
 
 	Every resource of the group must be an address or have *warm = yes*. Warm resources, and a group with *everywhere = yes* that is named
 	in *with*, keep running for those connections. The addresses cannot have *provider*, *bgp*, *mac*, *route* or *table*, and the cluster
-	cannot have *gate = off*. The clients' packets must arrive on the address's interface, and the service must listen on the node itself,
-	not behind destination NAT. While a node keeps connections, its own programs reach the virtual IP on that node.
+	cannot have *gate = off*. While a node keeps connections, its own programs, containers and routed clients reach the virtual IP on that
+	node, and their connections end with the others.
+
+	Connections to a port with destination NAT are not kept. The former node also resets those from the new node. It resets all of them if
+	one of its node checks or checks with *everywhere = yes* is down, or if the packets that the new node forwards do not arrive, as with a
+	switch that filters source addresses. It then reports _connections-not-kept_ for a minute.
 
 *reset-connections* = *yes*|*no*
 	Whether haven resets the TCP connections that a failover or a restart has broken, so that clients that wait for a response reconnect

@@ -195,7 +195,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
 
 *kept_connections*, *kept_on*
 	The number of connections that continue on former nodes of the group (*keep-connections*), and the names of those nodes, separated by
-	spaces. Both are absent if there are none. For many thousands of connections, the number is a lower bound.
+	spaces. Both are absent if there are none. A number of 1000 or more is a lower bound.
 
 *failure*
 	The cause of the group's last failure on the answering node, if that node is in *failed_on* and the cause is known.

@@ -540,6 +540,8 @@ static void close_modules(struct core *core, int status)
 
         if (core->vip_manager && nothing_held && !shared_state_is_detached(core->inherited.shared))
                 vip_gate_close(core->vip_manager, core_lease_gate_id(core));
+        if (core->vip_manager && core->has_successor)
+                vip_leave_kept_connections(core->vip_manager);
         core_status_file_close(core, nothing_held);
         core_run_commands_close(core);
         core_locks_close(core);

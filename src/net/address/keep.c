@@ -2,12 +2,13 @@
  * The address stays in the kernel, and the lease filter (lease_gate/keep.bpf.h) hides it from everything else. */
 #include "net/address/address.h"
 
-#include "base/bytes.h"
+#include "base/net/tcp_packet.h"
 #include "base/text.h"
 #include "net/address/tcp_reset.h"
 
 #include <linux/if_packet.h>
 #include <net/ethernet.h>
+#include <netinet/tcp.h>
 #include <string.h>
 
 #define COUNT_INTERVAL       span_ms(500)
@@ -102,48 +103,21 @@ void address_end_keeping(struct address *a, const char *why)
         (void)address_release(a);
 }
 
-/* Stores the Internet checksum (RFC 1071) of the bytes from `from` to `to`, plus `sum`. */
-static void put_checksum(uint8_t *at, const uint8_t *from, const uint8_t *to, uint32_t sum)
-{
-        for (; from < to; from += 2)
-                sum += (uint32_t)from[0] << 8 | from[1];
-        while (sum >> 16)
-                sum = (sum & 0xffff) + (sum >> 16);
-        at[0] = (uint8_t)(~sum >> 8);
-        at[1] = (uint8_t)~sum;
-}
-
 /* Sends the owner a TCP acknowledgment from this node's own address, as a client of a kept connection would. The
  * owner has no such connection, so its filter sends a copy back, with a source address that is not the owner's. */
 static void send_probe(const struct address *a, const struct ip *own)
 {
-        enum { TCP_SIZE = 20, TCP_CHECKSUM_AT = 16, IPV4_CHECKSUM_AT = 10 };
-        bool is_ipv4 = a->ip.family == AF_INET;
         struct sockaddr_ll to = {.sll_family = AF_PACKET,
-                                 .sll_protocol = htons(is_ipv4 ? ETH_P_IP : ETH_P_IPV6),
+                                 .sll_protocol = htons(a->ip.family == AF_INET ? ETH_P_IP : ETH_P_IPV6),
                                  .sll_ifindex = (int)a->ifindex,
                                  .sll_halen = ETH_ALEN};
-        /* The IP headers up to the addresses, with a hop limit of 64. */
-        static const uint8_t ipv4[12] = {0x45, [3] = 20 + TCP_SIZE, [8] = 64, IPPROTO_TCP},
-                             ipv6[8] = {0x60, [5] = TCP_SIZE, IPPROTO_TCP, 64};
-        uint8_t packet[40 + TCP_SIZE];
-        struct writer w;
+        /* A firewall between the nodes admits the port of a kept connection. */
+        struct tcp_packet p = {
+                .from = *own, .to = a->ip, .from_port = UINT16_MAX, .to_port = a->kept_port, .flags = TH_ACK};
 
-        writer_init(&w, packet, sizeof(packet));
-        writer_put_bytes(&w, is_ipv4 ? ipv4 : ipv6, is_ipv4 ? sizeof(ipv4) : sizeof(ipv6));
-        const uint8_t *addresses = w.at;
-        writer_put_bytes(&w, own->bytes, ip_size(own));
-        writer_put_bytes(&w, a->ip.bytes, ip_size(own));
-        uint8_t *tcp = w.at;
-        writer_put_u16(&w, UINT16_MAX);
-        writer_put_u16(&w, a->kept_port); /* A firewall between the nodes admits this port. */
-        writer_put_bytes(&w, (const uint8_t[16]){[3] = 1, [7] = 1, TCP_SIZE << 2, 0x10 /* ACK */, 1}, 16);
-        put_checksum(tcp + TCP_CHECKSUM_AT, addresses, w.at, IPPROTO_TCP + TCP_SIZE);
-        if (is_ipv4)
-                put_checksum(packet + IPV4_CHECKSUM_AT, packet, tcp, 0);
+        tcp_packet_build(&p);
         memcpy(to.sll_addr, a->forwarding.owner.bytes, ETH_ALEN);
-        (void)sendto(a->manager->sender, packet, (size_t)(w.at - packet), 0, (struct sockaddr *)&to,
-                     sizeof(to));
+        (void)sendto(a->manager->sender, p.bytes, p.size, 0, (struct sockaddr *)&to, sizeof(to));
 }
 
 void address_follow_owner(struct address *a, const struct address_owner *owner)

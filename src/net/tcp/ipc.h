@@ -56,6 +56,8 @@ struct tcp_state {
         uint8_t links[NODES_MAX];  /* Bit i: link i to the node works, and the node runs haven-tcp. */
         unsigned scope[LINKS_MAX]; /* The interface of a link with link-local IPv6 addresses, or 0. */
         struct tcp_group group[GROUPS_MAX];
+        uint64_t
+                keeping; /* Bit i: this node keeps connections of group i, which has started on another node. */
 };
 
 struct tcp_report {

@@ -1,7 +1,7 @@
 /* Builds TCP segments, and sends them through the IP layer or directly to the next hop. See segment.h. */
 #include "net/tcp/segment.h"
 
-#include "base/bytes.h"
+#include "base/net/tcp_packet.h"
 #include "base/net/vrf.h"
 
 #include <errno.h>
@@ -11,11 +11,8 @@
 #include <linux/rtnetlink.h>
 #include <netinet/tcp.h>
 
-#define TCP_HEADER_SIZE 20
-#define SEGMENT_MAX     (40 + TCP_HEADER_SIZE)
-#define HOP_LIMIT       64
-#define DISCARD_PORT    9
-#define HOP_LIFETIME    span_ms(100)
+#define DISCARD_PORT 9
+#define HOP_LIFETIME span_ms(100)
 /* Packets for a host that is off occupy the send buffer for the three seconds of neighbor resolution. */
 #define SOCKET_BUFFER_SIZE (4 << 20)
 
@@ -69,52 +66,16 @@ int segment_send_raw(int fd, const struct ip *from, unsigned ifindex, const stru
         return sendmsg(fd, &m, 0) == -1 ? -errno : 0;
 }
 
-struct packet {
-        struct ip from, to;
-        size_t size;
-        uint8_t bytes[SEGMENT_MAX];
-};
-
-/* Stores the Internet checksum (RFC 1071) of `sum` and the bytes from `at` to `end` in `field`. */
-static void store_checksum(uint8_t *field, uint32_t sum, const uint8_t *at, const uint8_t *end)
-{
-        for (; at < end; at += 2)
-                sum += (uint32_t)(at[0] << 8 | at[1]);
-        while (sum >> 16)
-                sum = (sum & 0xffff) + (sum >> 16);
-        field[0] = (uint8_t)(~sum >> 8);
-        field[1] = (uint8_t)~sum;
-}
-
 static void build_packet(const struct connection *id, uint8_t flags, uint32_t sequence,
-                         struct packet *ret_packet)
+                         struct tcp_packet *ret_packet)
 {
-        static const uint8_t ipv4[] = {0x45, 0, 0,         20 + TCP_HEADER_SIZE, 0, 0,
-                                       0x40, 0, HOP_LIMIT, IPPROTO_TCP,          0, 0};
-        static const uint8_t ipv6[] = {0x60, 0, 0, 0, 0, TCP_HEADER_SIZE, IPPROTO_TCP, HOP_LIMIT};
-        struct packet *p = ret_packet;
-        struct writer w;
-
-        p->from = connection_unpack_address(&id->local);
-        p->to = connection_unpack_address(&id->peer);
-        bool is_ipv4 = p->from.family == AF_INET;
-        writer_init(&w, p->bytes, sizeof(p->bytes));
-        writer_put_bytes(&w, is_ipv4 ? ipv4 : ipv6, is_ipv4 ? sizeof(ipv4) : sizeof(ipv6));
-        const uint8_t *addresses = w.at;
-        writer_put_bytes(&w, p->from.bytes, ip_size(&p->from));
-        writer_put_bytes(&w, p->to.bytes, ip_size(&p->from));
-        if (is_ipv4)
-                store_checksum(p->bytes + 10, 0, p->bytes, w.at);
-        writer_put_u16(&w, id->local_port);
-        writer_put_u16(&w, id->peer_port);
-        writer_put_u32(&w, sequence);
-        writer_put_u32(&w, 0);
-        writer_put_u8(&w, TCP_HEADER_SIZE / 4 << 4);
-        writer_put_u8(&w, flags);
-        writer_put_u16(&w, flags & TH_RST ? 0 : 1024); /* The window. */
-        writer_put_u32(&w, 0);                         /* The checksum and the urgent pointer. */
-        store_checksum(w.at - 4, IPPROTO_TCP + TCP_HEADER_SIZE, addresses, w.at);
-        p->size = (size_t)(w.at - p->bytes);
+        *ret_packet = (struct tcp_packet){.from = connection_unpack_address(&id->local),
+                                          .to = connection_unpack_address(&id->peer),
+                                          .from_port = id->local_port,
+                                          .to_port = id->peer_port,
+                                          .flags = flags,
+                                          .sequence = sequence};
+        tcp_packet_build(ret_packet);
 }
 
 /* Sends the request in `m`, and replaces it with the answer. Returns false unless the answer has that type. */
@@ -126,7 +87,7 @@ static bool ask_kernel(struct segment_sender *s, struct nlmsghdr *m, size_t size
 }
 
 /* Returns the interface of the packet's route, or 0. */
-static int find_route(struct segment_sender *s, const struct packet *p, struct ip *ret_hop)
+static int find_route(struct segment_sender *s, const struct tcp_packet *p, struct ip *ret_hop)
 {
         _Alignas(struct nlmsghdr) char buffer[1024];
         struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
@@ -160,7 +121,7 @@ static int find_route(struct segment_sender *s, const struct packet *p, struct i
 }
 
 /* Returns false if the kernel does not know the link-layer address of the packet's next hop. */
-static bool find_next_hop(struct segment_sender *s, const struct packet *p, struct sockaddr_ll *ret_hop)
+static bool find_next_hop(struct segment_sender *s, const struct tcp_packet *p, struct sockaddr_ll *ret_hop)
 {
         _Alignas(struct nlmsghdr) char buffer[1024];
         struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
@@ -198,7 +159,7 @@ static bool send_to_next_hop(struct segment_sender *s, const struct connection *
 {
         const struct connection addresses = {.local = id->local, .peer = id->peer};
         instant now = instant_now();
-        struct packet p;
+        struct tcp_packet p;
 
         build_packet(id, flags, sequence, &p);
         if (instant_reached(now, s->hop_until) || memcmp(&addresses, &s->hop_of, sizeof(addresses)) != 0) {
@@ -215,7 +176,7 @@ static bool send_to_next_hop(struct segment_sender *s, const struct connection *
 static int send_routed(struct segment_sender *s, const struct connection *id, uint8_t flags,
                        uint32_t sequence)
 {
-        struct packet p;
+        struct tcp_packet p;
 
         build_packet(id, flags, sequence, &p);
         return segment_send_raw(s->raw[p.to.family == AF_INET6], &p.from, vrf_for_local_address(&p.from),

@@ -46,6 +46,11 @@ static bool is_held(const struct tracker *t, int group)
         return group >= 0 && t->state.group[group].role != TCP_ROLE_STANDBY;
 }
 
+static bool is_keeping(const struct tracker *t, int group)
+{
+        return group >= 0 && t->state.keeping & UINT64_C(1) << group;
+}
+
 static void mark_changed(struct tracker *t, const struct table_entry *e, uint64_t recipients)
 {
         for (int node = 0; node < NODES_MAX; node++)
@@ -161,6 +166,10 @@ void tracker_set_state(struct tracker *t, const struct tcp_state *state)
                         stream_resume(t->stream[node], t->now);
         for (int group = 0; group < GROUPS_MAX; group++)
                 set_group_state(t, group, &state->group[group]);
+        uint64_t begun = state->keeping & ~t->state.keeping;
+        for (struct table_entry *e = t->table->entry; begun && e < t->table->entry + t->table->used; e++)
+                if (e->state != ENTRY_FREE && begun & UINT64_C(1) << e->group)
+                        suspect(t, e);
         t->state = *state;
 }
 
@@ -246,7 +255,7 @@ static void on_scanned(void *user, const struct connection *found, unsigned flag
         const struct connection id = aliases_to_virtual(&t->aliases, *found);
         int group = find_group(t, &id);
 
-        if (!is_held(t, group))
+        if (!is_held(t, group) && !is_keeping(t, group))
                 return;
         struct table_entry *e = table_find(t->table, &id);
         if (!e && flags & SCAN_OBSERVABLE)
@@ -298,7 +307,12 @@ static void advance(struct tracker *t, struct table_entry *e)
         /* The answer has been forwarded, or the client has been silent since its reset. */
         bool is_settled = is_answered ? e->is_forwarded : e->state == ENTRY_SUSPECT && e->is_counted;
 
-        if (is_answered && !e->is_forwarded && t->is_scan_complete) {
+        if (is_keeping(t, e->group)) {
+                /* Only a connection with a socket is kept. The client's answer goes to the owner, whose container
+                 * resets a translated one. This node must not, because the ports may be in use there again. */
+                segment_send_probe(&t->sender, &id, 0);
+                set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
+        } else if (is_answered && !e->is_forwarded && t->is_scan_complete) {
                 segment_send_reset(&t->sender, &id, e->sequence);
                 record_reset(t, e);
         } else if (!is_settled && e->probes < PROBES_MAX) {
@@ -343,7 +357,7 @@ static void send_batch(struct tracker *t)
         t->batch_due = instant_add(t->now, BATCH_INTERVAL);
         for (int sent = 0; sent < BATCH_SIZE && t->cursor < t->table->used; t->cursor++) {
                 struct table_entry *e = &t->table->entry[t->cursor];
-                if (e->state <= ENTRY_OPEN || !t->group[e->group].is_ready)
+                if (e->state <= ENTRY_OPEN || !(t->group[e->group].is_ready || is_keeping(t, e->group)))
                         continue;
                 if (instant_reached(t->scanned_at, e->at)) {
                         advance(t, e);

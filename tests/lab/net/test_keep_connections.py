@@ -217,6 +217,9 @@ def test_hung_former_node_loses_its_permission_in_the_kernel(lab, cluster):
     s = Site(lab, cluster, nodes=3)
     old = s.connect()
     s.move("beta")
+    # A reset from beta would hide an answer from alpha.
+    s.client.run("nft", "table inet lab { chain input { type filter hook input priority 0; ether saddr %s tcp sport %d drop; }; }" % (
+        s.c.machine("beta").mac("front"), PORT))
     alpha = s.c["alpha"]
     frozen = [alpha.freeze("supervisor"), alpha.freeze("core")]
     s.c.wait_node("alpha", "offline", ["beta"])
@@ -292,7 +295,7 @@ def test_published_port_works_while_a_connection_is_kept(lab, cluster):
     s.move("beta")
     assert (served_by(old), served_by(s.connect(to=8080))) == ({"alpha"}, {"inbeta"})
     with pytest.raises(ConnectionResetError):
-        served_by(translated)
+        translated[0].recv(1)
 
 
 @both_families
@@ -405,7 +408,7 @@ def test_busy_connections_survive_a_restart_of_each_node(lab, cluster):
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         asking = pool.submit(keep_asking)
         try:
-            for node in (s.c["beta"], s.c["beta"]):
+            for node in (s.c["beta"], s.c["alpha"], s.c["alpha"]):
                 restart(s.c, node)
                 s.wait_kept(3, "alpha")
         finally:
@@ -422,6 +425,19 @@ def restart(c, node):
     node.haven("restart")
     wait_for(lambda: not os.path.exists("/proc/%d" % core) and node.haven("status", check=False).returncode == 0, 60, "the restart")
     c.wait_group("web", "beta")
+
+
+def test_standby_ends_after_a_restart_when_the_time_has_passed(lab, cluster):
+    s = Site(lab, cluster, time="15s", everywhere=True)
+    alpha, old = s.c["alpha"], s.connect()
+    alpha.haven("standby", "alpha")
+    s.wait_kept(1, "alpha")
+    restart(s.c, alpha)
+    assert served_by(old) == {"alpha"}
+    old[0].settimeout(60)
+    with pytest.raises(ConnectionResetError):
+        old[0].recv(1)
+    wait_for(lambda: not alpha.machine.holds(s.address) and not find_servers(alpha.machine), 30, "alpha has stopped its groups")
 
 
 @both_families

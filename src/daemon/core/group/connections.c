@@ -341,6 +341,15 @@ static struct tcp_group describe_group(struct core *core, int group, instant now
         return result;
 }
 
+static bool is_keeping(const struct core *core, int group, instant now)
+{
+        const struct assignment *a = core_assignment(core, group);
+
+        return cluster_kept_connections(core->cluster, (uint8_t)group, (uint8_t)core->self) > 0 && a &&
+               a->owner != NODE_NONE &&
+               cluster_group_state_on_node(core->cluster, (uint8_t)group, a->owner, now) == GROUP_STARTED;
+}
+
 static void send_state(struct core *core, instant now)
 {
         struct tcp_state state;
@@ -363,6 +372,7 @@ static void send_state(struct core *core, instant now)
                 if (!(tcp.groups & UINT64_C(1) << i))
                         continue;
                 state.group[i] = describe_group(core, i, now);
+                state.keeping |= (uint64_t)is_keeping(core, i, now) << i;
                 /* The end of a check or a program causes no event, so look again in the next turn. */
                 if (state.group[i].role == TCP_ROLE_STARTING || state.group[i].role == TCP_ROLE_STARTED)
                         tcp.refresh_at = now;

@@ -234,11 +234,7 @@ void core_execute_action(struct core *core, const struct cluster_action *a)
                 engine_adopt_group(core->engine, a->group, to_engine_epoch(a->epoch));
                 break;
         case ACTION_STOP:
-                core->started[a->group].keeps_connections = a->keep_connections;
-                engine_keep_connections(core->engine, a->group,
-                                        a->keep_connections
-                                                ? core->config->group[a->group].policy.keep_connections
-                                                : SPAN_ZERO);
+                core_keep_prepare_stop(core, a);
                 if (a->release_early)
                         engine_enable_early_release(core->engine, a->group);
                 core_stop_group_after_commands(core, a->group);
