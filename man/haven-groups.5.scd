@@ -82,6 +82,9 @@ order.
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
 	Default: 3 in 5m.
 
+	A failed check restarts the services after the group's last disk or file system. Databases, mirrors and addresses keep running. If the
+	check has not passed since the last restart, or the group has no such service, the group fails over.
+
 *forgive* = _TIME_
 	Time after which the record of a failure on a node expires. Until then, the node is used only if no other can run the group. With 0s,
 	the record lasts until *haven clear*, a change of the group's section, or until the group has run on that node for a minute.
@@ -91,6 +94,10 @@ order.
 	With *no*, a group that has failed on every node is started again on its nodes in turn, with a delay that doubles up to 10s, or up to 2s
 	if its starts succeed. Each node sends one alert for the whole series. If only a check fails, and moving the group cannot help, the
 	group keeps running with its addresses. A group with *everywhere = yes* is retried when no node without a failure record can run it.
+
+	If a database, mirror, disk or file system runs before the failed resource, the group stays on the last node, and only that resource and
+	those after it are retried. Another node is tried every 10 minutes, and after *haven clear*. It is also tried when havend has restarted
+	there, or its standby or a failed readiness check has ended.
 
 	With *yes*, a failure record excludes its node, and only *haven clear* or *forgive* removes the record. The same applies with
 	*on-failure = stop*, and while any node runs a release before 0.4.0. Default: no.
