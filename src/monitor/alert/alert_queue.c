@@ -311,8 +311,10 @@ static bool has_turn(struct alert_destination *dest, const struct config_alert *
         uint32_t id = reader_get_u32(&in);
         while (node + 1 < (int)queue->config->node_count && queue->config->node[node].id != id)
                 node++;
+        /* A node that has just started may have an old record, and notifications that were delivered since. */
         if (queue->role == ALERT_QUEUE_STANDBY)
-                return queue->config->node[queue->self].id == id;
+                return queue->config->node[queue->self].id == id &&
+                       alert_state_is_peer_synced(queue->alert_state, queue->leader);
         if (dest->turn_clock != r->clock)
                 dest->turn_ends = instant_add(now, span_add(span_add(a->timeout, a->gather), TURN_GRACE));
         dest->turn_clock = r->clock;

@@ -338,6 +338,7 @@ static int prepare_invocation(const struct delivery_setup *s, struct child_invoc
 {
         if (is_probe(s))
                 return prepare_helper_invocation(s, c, ret_output);
+        assert(s->alert->argv || (s->alert->type != ALERT_EXEC && s->alert->type != ALERT_MON));
         switch (s->alert->type) {
         case ALERT_EXEC: return prepare_exec_alert(s, c);
         case ALERT_MON: return prepare_mon_alert(s, c, ret_hosts);

@@ -5,7 +5,7 @@ import struct
 
 import pytest
 
-from lab import now, wait_for
+from lab import SerialCable, now, wait_for
 from lab.haven import STEADY, group_text
 from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT, start_echo
@@ -23,6 +23,29 @@ group lb {
         backend = nft
         pool farm { %s  check tcp { %s } }
         virtual 10.77.0.111:80 { pool = farm }
+    }
+    address 10.77.0.111/24 { device = front }
+}
+"""
+PAGES = """[Service]
+ExecStart=/usr/bin/python3 -c 'import socket; s = socket.create_server(("", 80)); any(s.accept()[0].close() for _ in iter(int, 1))'
+"""
+FARM = """
+group servers { nodes = {alpha, beta}  everywhere = yes  service pages { } }
+group front {
+    nodes = {alpha, beta}
+    failback = manual
+    mirror /var/www/html { loss = 10m }
+    director farm {
+        backend = nft
+        masquerade = yes
+        pool both {
+            real 10.77.0.1:80 { }
+            real 10.77.0.2:80 { }
+            check tcp { interval = 500ms  timeout = 500ms  fall = 2 }
+            check mirror { path = /var/www/html }
+        }
+        virtual 10.77.0.111:80 { pool = both }
     }
     address 10.77.0.111/24 { device = front }
 }
@@ -117,6 +140,32 @@ def test_routine_work_sends_no_mail_until_a_node_stays_away(lab, cluster, post):
     assert len(subjects(post)) == 1 and subjects(post)[0].startswith("[lab] alpha is offline; web ")
 
 
+def test_farm_sends_no_mail_for_a_planned_reboot_and_two_for_a_power_cut(servers, post):
+    """The nodes are also the real servers, as in docs/farm.md."""
+    c = start(servers(service=None, groups=[FARM], units={"pages": PAGES}, extra=mail_alert(post), var="64M",
+                      prepare="mkdir -p /var/www/html; sysctl -qw net.ipv4.ip_forward=1"))
+    c["beta"].haven("standby", "alpha")
+    c.wait_group("front", "beta")
+    quiet_for(AFTERMATH)
+    c["alpha"].stop()
+    c.power_cut("alpha")
+    quiet_for(2 * AFTERMATH)
+    c.power_on("alpha")
+    c.wait_node("alpha", "standby", timeout=DETECTION)
+    c["beta"].haven("online", "alpha")
+    wait_healthy(c)
+    quiet_for(AFTERMATH)
+    assert subjects(post) == []
+
+    c.power_cut("beta")
+    post.wait(1, "the mail about the failure", DETECTION)
+    quiet_for(3 * AFTERMATH)
+    c.power_on("beta")
+    wait_healthy(c)
+    quiet_for(4 * AFTERMATH)
+    assert subjects(post) == ["[lab] beta is offline; front now runs on alpha", "[lab] beta is online again; clients are served"]
+
+
 def test_server_that_fails_ten_times_is_four_mails(lab, cluster, post):
     site = Site(lab, cluster, mail_alert(post))
     for i in range(10):
@@ -146,6 +195,16 @@ def test_leader_without_uplink_is_one_mail(lab, cluster, post, fault):
     quiet_for(3 * AFTERMATH)
     assert len(subjects(post)) == 1 and first in subjects(post)[0] and "runs on " in subjects(post)[0]
     assert leader(c) == first
+
+
+def test_node_with_only_a_serial_line_to_the_leader_reports_what_it_sees(lab, cluster, post):
+    cable = SerialCable(lab, "alpha", "beta")
+    c = start(cluster(arbiter="none", timing=STEADY, links={n: "serial = %s" % cable.end[n] for n in ("alpha", "beta")},
+                      extra=mail_alert(post)))
+    first = leader(c)
+    lab.cut(c.machine(first))
+    subject, body = post.wait(1, "the mail from the other node", DETECTION)[0][:2]
+    assert leader(c) == first and "link" in body and "runs on " in subject
 
 
 def test_outage_is_repeated_escalated_and_acknowledged(lab, cluster, post):

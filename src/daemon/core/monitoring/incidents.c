@@ -286,7 +286,7 @@ static struct problem identify_event(const struct core *core, const char *kind, 
 /* A node that fails counts even if it is back before its problem is confirmed. */
 static void begin_for_unreachable_nodes(struct monitoring *mon)
 {
-        for (uint8_t node = 0; node < mon->core->config->node_count; node++) {
+        for (uint8_t node = 0; node < (uint8_t)mon->core->config->node_count; node++) {
                 const char *name = mon->core->config->node[node].name;
                 struct state_reason reason;
 

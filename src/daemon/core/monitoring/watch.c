@@ -394,7 +394,7 @@ static bool shares_alert_state(const struct core *core, uint8_t node, instant no
 {
         span silent;
 
-        for (uint8_t i = 0; node != core->self && i < core->config->link_count; i++)
+        for (uint8_t i = 0; node != core->self && i < (uint8_t)core->config->link_count; i++)
                 if (core->config->link[i].type != LINK_SERIAL && core->config->link[i].type != LINK_DISK &&
                     cluster_link_state(core->cluster, node, i, now, &silent) == LINK_UP)
                         return true;
@@ -432,7 +432,7 @@ void core_watch_update(struct core *core)
         }
         publish_remaining_silence_times(mon, now);
         uint32_t peers = 0;
-        for (uint8_t i = 0; i < core->config->node_count; i++)
+        for (uint8_t i = 0; i < (uint8_t)core->config->node_count; i++)
                 if (i != core->self && shares_alert_state(core, i, now))
                         peers |= 1U << i;
         alert_queue_set_peers(mon->alert_queue, peers, leader == NODE_NONE ? core->self : leader);
