@@ -35,14 +35,14 @@ and *fall*. A second attempt must fail too, so one stuck request is not enough. 
 
 A check _stalls_ when a probe of a service that was prompt has waited as long as *fall* timeouts would take, by default 5s. haven then
 switches to a running alternative that still responds: another server of the *pool*, or another node for a check with *everywhere*, a check
-of a *node* without *penalty*, or a check of an *everywhere* group. An *anycast* address is withdrawn.
+of a *node* without *penalty*, or a check of an *everywhere* group. An *anycast* address is then withdrawn.
 
 ## Maintenance and restarts
 
 In these cases, a check is reported as down, but haven restarts and moves nothing. A group's check becomes a problem after 20s.
 
 - An *http* check gets status 503 with a Retry-After header. This applies for ten minutes, whatever the value of the header. It does not
-  apply while haven verifies a switchover. A *pool* still prefers its other servers, and an *anycast* address is withdrawn.
+  apply while haven verifies a switchover. A *pool* still prefers its other servers, and an *anycast* address its other nodes.
 - The failure began during a restart or reload of a *service* with *systemctl*. This applies until *start-timeout* after the restart, to the
   checks of the unit's group and of the groups that run *with* or *after* it.
 

@@ -3,9 +3,11 @@ import os
 import re
 import signal
 import subprocess
+import sys
 
 import pytest
 
+from lab import pages
 from lab.clock import wait_for
 from lab.haven import haven_program, process_text
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
@@ -318,6 +320,28 @@ def test_anycast_survives_a_restart_of_haven_and_ends_with_its_death(routed, dae
     network.signal("beta")
     wait_problem(c, "bgp-no-session", node="beta", severity="redundancy-lost")
     assert c.machine("beta").pids("lab-echo"), "the service does not depend on the session"
+
+
+def test_anycast_leaves_a_busy_node_only_for_a_healthy_one(lab, routed):
+    def set_mode(mode, *names):
+        for name in names:
+            pages.set_mode(os.path.join(lab.directory, name + ".mode"), mode)
+
+    c, network = routed("group web {\n nodes = {alpha, beta}\n everywhere = yes\n anycast %s { bgp = bird }\n"
+                        " check http { url = http://127.0.0.1/ }\n}\n" % VIP, start=False)
+    for name in ("alpha", "beta"):
+        c.machine(name).start("pages", sys.executable, "-I", pages.__file__, "80", os.path.join(lab.directory, name + ".mode"))
+    network.start()
+    c.start()
+    wait_healthy(c)
+    network.wait_routes(VIP, "alpha", "beta")
+    before = route_changes(network)
+    for mode, problem in ("8", "check-slow"), ("maintenance", "group-check-down"):
+        set_mode(mode, "alpha", "beta")
+        wait_problem(c, problem)
+        assert route_changes(network) == before, mode
+    set_mode("", "alpha")
+    network.wait_routes(VIP, "alpha")
 
 
 def test_a_daemon_that_exports_everything_on_lo_is_reported(routed):

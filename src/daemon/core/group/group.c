@@ -315,7 +315,13 @@ enum engine_check_result core_get_group_check_result(void *user, const char *gro
                 if (get_passive_checks(&core->config->group[g]) & 1U << i)
                         continue;
                 bool known = core->checker && checker_get_result(core->checker, id, &result, text);
-                if (known && (result.state == CHECK_STATE_DOWN || check_is_stalled(result.condition)))
+                bool is_down = known && result.state == CHECK_STATE_DOWN;
+                bool is_busy = is_down ? result.condition == CONDITION_MAINTENANCE
+                                       : known && check_is_stalled(result.condition);
+                /* Rule V10: clients are better off with a busy instance than with none. */
+                if (is_busy && core->config->group[g].everywhere && !core_health_has_healthy_peer(core, g))
+                        continue;
+                if (is_down || is_busy)
                         return ENGINE_CHECKS_FAIL;
                 if (!known || result.state != CHECK_STATE_UP)
                         all = ENGINE_CHECKS_UNKNOWN;

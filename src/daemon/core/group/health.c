@@ -291,6 +291,41 @@ static bool is_instance_lacking(struct core *core, int group, bool runs_dependen
         return false;
 }
 
+/* Returns whether this node's instance of a group with an anycast address is slow or under maintenance. It is then
+ * no alternative to another such instance. With `instances`, the report would stop it. */
+static bool is_anycast_instance_busy(struct core *core, const struct config_group *g,
+                                     char text[static CLUSTER_TEXT_SIZE])
+{
+        char why[REASON_TEXT_SIZE];
+        struct check_result result;
+        bool has_anycast = false;
+
+        for (size_t i = 0; i < g->resource_count; i++)
+                has_anycast |= g->resource[i].kind == RESOURCE_ANYCAST;
+        for (size_t i = 0; has_anycast && !g->policy.instances && core->checker && i < g->check_count; i++)
+                if (!g->check[i].report_only &&
+                    checker_get_result(core->checker, g->check[i].id, &result, why) &&
+                    (check_is_overdue(result.condition) || result.condition == CONDITION_MAINTENANCE)) {
+                        text_format(text, CLUSTER_TEXT_SIZE, "check %s: %s", g->check[i].name, why);
+                        return true;
+                }
+        return false;
+}
+
+bool core_health_has_healthy_peer(const struct core *core, int group)
+{
+        char text[CLUSTER_TEXT_SIZE];
+
+        for (int node = 0; node < (int)core->config->node_count; node++)
+                if (node != core->self &&
+                    cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node,
+                                                instant_now()) == GROUP_STARTED &&
+                    cluster_eligibility(core->cluster, (uint8_t)group, (uint8_t)node, text, sizeof(text)) ==
+                            CODE_ELIGIBLE)
+                        return true;
+        return false;
+}
+
 /* A node needs evidence that the service works to get the group, and evidence that it does not to lose it. */
 static bool is_local_service_lacking(struct core *core, int group, char text[static CLUSTER_TEXT_SIZE])
 {
@@ -307,7 +342,7 @@ static bool is_local_service_lacking(struct core *core, int group, char text[sta
         for (; needed; needed &= needed - 1)
                 if (is_instance_lacking(core, __builtin_ctzll(needed), runs, text))
                         return true;
-        return false;
+        return is_anycast_instance_busy(core, g, text);
 }
 
 void core_health_update_local_services(struct core *core)

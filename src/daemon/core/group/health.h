@@ -34,6 +34,8 @@ void core_health_update(struct core *core);
 /* Ranks this node last for each group whose service does not work here: a check with `everywhere = yes` is not
  * up, or the local instance of a group in its `with` setting. */
 void core_health_update_local_services(struct core *core);
+/* Returns whether another node runs the `everywhere` group, and knows of no defect. */
+bool core_health_has_healthy_peer(const struct core *core, int group);
 bool core_health_runs_check_everywhere(const struct core *core, int group, const struct config_check *check);
 /* Starts a check of the section `section name`. Logs an error and returns false if that fails. */
 bool core_start_check(struct core *core, const char *section, const char *name,
