@@ -272,9 +272,40 @@ The *load* of the groups on a node never exceeds its *capacity*. haven places th
 already running on an allowed node, then by name. A running group stays on its node unless its *failback* setting returns it to a preferred
 node. A group that needs a new node goes to the first node in its *nodes* list that is eligible and has enough free capacity.
 
-If there is none, the group displaces groups of lower priority, or one group of the same priority that can run on another node and was not
-placed by *haven move*. Otherwise it stays *stopped*; *haven explain* shows why. A failback or a *haven move* never displaces any group.
+If there is none, the group displaces groups of lower priority. Failing that, one other group of any priority makes room if that group can
+run on another node. Otherwise the group stays *stopped*; *haven explain* shows why. A failback or a *haven move* never displaces any group.
 *haven prove* shows in advance where each group goes if one or two nodes fail.
+
+# FREEZING
+
+_disturbances.md_ says which groups haven freezes. Such a group is stopped instead if:
+
+- The group has *exclusive = data*, or a database and a weak arbiter.
+- The arbiter is weak, a service is not resumable, and another node of the group is offline or has restarted. That node might have served.
+- The group depends (*with*, *after*) on another group on the same node that cannot be frozen.
+- A resource is not running, or a systemd unit has no running process, as is the case with *Type=oneshot*.
+- A systemd unit has *WatchdogSec=*, and systemd is older than 257.13. Those versions would abort the frozen unit.
+- A frozen process dies, or a frozen unit is thawed or restarted outside haven. Before systemd 256, *systemctl reload* thaws a unit; later
+  versions refuse the command.
+- A node runs a release without freezing, or has not been heard from since haven-core started.
+- haven-core hangs or is restarted, or havend is stopped. If havend crashes, a frozen systemd unit stays frozen until havend runs again.
+
+After a pause, haven-core has up to 100 ms to freeze the groups, or their processes are killed. They are killed at once on a node that also
+runs a group with *exclusive = data*, or that lacks the lease filter.
+
+systemd 256 and later cannot start a unit whose process was killed while the unit was frozen. haven makes systemd forget the unit's state.
+That fails if the unit has *Restart=* or another unit refers to it. haven then reports *unit-stuck-frozen*, and avoids the node until you
+reboot it.
+
+Other groups and links affect when a frozen group resumes:
+
+- Groups that are linked by *with* resume together or not at all. Their failover is canceled only if all of them could fail back without a
+  restart.
+- A group with *restart-with* is restarted if a group that it names begins to fail over, unless both groups were frozen on the same node.
+- A group with *after* resumes only when the groups that it names are running. If those groups run on the node that gives way, the group
+  also waits until its services have stopped there.
+- If the remaining heartbeat links fail during the move after a carrier loss, one of the two nodes may have to stop the group before it can
+  resume.
 
 # EXAMPLES
 
