@@ -8,12 +8,14 @@ A row is acknowledged when COMMIT has returned, and not before; the journal has 
 each of them must be in the database, exactly once. Each also carries the place in the server's log of changes at which
 it was written: places grow with time, unless two servers accept writes beside each other.
 
-When an answer is late, a second connection tries beside the first, so that the longest time without a commit is the
-service's and not this client's. What the first still acknowledges counts like every other.
+The drivers have their default settings, so a connection waits for an answer until it is reset. When an answer is late, a second
+connection tries beside the first, so that the longest time without a commit is the service's and not this client's. What the
+first still acknowledges counts like every other.
 
 Tests take the classes from here: Writer runs the program on a machine of the lab, check() asks on one."""
 import argparse
 import collections
+import concurrent.futures
 import itertools
 import os
 import signal
@@ -26,7 +28,8 @@ from lab import now, wait_for
 
 LATE = 0.1  # seconds without an answer, after which another connection is tried
 KNOCK = 0.1  # seconds for a server to answer at all
-AT_ONCE = 8  # connections of one client, at most
+AT_ONCE = 8  # connections that one client tries in quick succession
+STALLED = 10  # seconds between any further ones
 APART = 10 ** 9  # between the first numbers of two writers
 SHOWN = 10  # faults of a kind that are told one by one
 
@@ -47,8 +50,7 @@ class PostgreSQL:
         self.module, self.errors = psycopg2, (psycopg2.Error, OSError)
         self.host, self.port = host, port or self.port
         self.words = {"host": host, "port": self.port, "user": user or self.user, "password": password,
-                      "dbname": database or self.database, "connect_timeout": 5, "tcp_user_timeout": 1000,
-                      "keepalives_idle": 1, "keepalives_interval": 1, "keepalives_count": 2}
+                      "dbname": database or self.database}
 
     def connect(self):
         return self.module.connect(**self.words)
@@ -76,20 +78,10 @@ class MariaDB:
         import pymysql
         self.module, self.errors = pymysql, (pymysql.Error, OSError)
         self.host, self.port = host, port or self.port
-        self.words = {"host": host, "port": self.port, "user": user or self.user, "password": password or "",
-                      "connect_timeout": 5}
+        self.words = {"host": host, "port": self.port, "user": user or self.user, "password": password or ""}
 
     def connect(self):
-        connection = self.module.connect(defer_connect=True, **self.words)
-        raw = socket.create_connection((self.host, self.port), 5)
-        raw.settimeout(None)
-        raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1000)
-        raw.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for option, value in ((socket.TCP_KEEPIDLE, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 2)):
-            raw.setsockopt(socket.IPPROTO_TCP, option, value)
-        connection.connect(raw)
-        return connection
+        return self.module.connect(**self.words)
 
     def prepare(self, connection):
         connection.cursor().execute("create database if not exists haven_rows")
@@ -122,6 +114,22 @@ ENGINES = {"postgresql": PostgreSQL, "mariadb": MariaDB, "mysql": MySQL}
 
 
 # the client
+
+def within(seconds, function, *arguments):
+    """Raises TimeoutError if the function has not returned in time, and leaves it waiting. This is for a client with one connection
+    that must outlast the faults in which nobody can reset it, such as a power cut of all nodes."""
+    result = concurrent.futures.Future()
+
+    def call():
+        try:
+            result.set_result(function(*arguments))
+        except Exception as error:
+            result.set_exception(error)
+    threading.Thread(target=call, daemon=True).start()
+    if not concurrent.futures.wait([result], seconds).done:
+        raise TimeoutError("no answer within %g s" % seconds)
+    return result.result()
+
 
 class Journal:
     def __init__(self, path):
@@ -158,9 +166,8 @@ class Client:
         with self.lock:
             if not self.hands:
                 return now() > self.begun + self.retry
-            patience = LATE * 2 ** min(len(self.hands) - 1, 4)
-            return (not self.knocking and len(self.hands) < AT_ONCE and now() > self.answered + LATE
-                    and now() > self.begun + patience)
+            patience = LATE * 2 ** min(len(self.hands) - 1, 4) if len(self.hands) < AT_ONCE else STALLED
+            return not self.knocking and now() > self.answered + LATE and now() > self.begun + patience
 
     def hand(self):
         me, connection = threading.current_thread(), None
@@ -209,6 +216,7 @@ class Client:
             if self.owner is not me and arrived < self.answered + LATE:
                 return False
             self.owner, self.answered = me, arrived
+            self.hands = {me}  # The others might wait forever, as after a power cut of all nodes.
             return True
 
 

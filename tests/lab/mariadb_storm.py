@@ -188,17 +188,21 @@ class MariaDBStorm(DatabaseStorm):
 def sell(host, path):
     """Each update takes long enough for a fault to interrupt it often."""
     engine, journal, numbers = databases.MariaDB(host, user="app"), databases.Journal(path), itertools.count()
-    while True:
+    connection = None
+
+    def sell_one(connection, number):
+        connection = connection or engine.connect()
+        connection.autocommit(True)
+        connection.cursor().execute("insert into shop.sales values (%s)", (number,))
+        journal.line(number)
+        connection.cursor().execute("update shop.stock set n = n + 1 + sleep(0.002)")
+        return connection
+    for number in numbers:
         try:
-            with engine.connect() as connection:
-                connection.autocommit(True)
-                for number in numbers:
-                    connection.cursor().execute("insert into shop.sales values (%s)", (number,))
-                    journal.line(number)
-                    connection.cursor().execute("update shop.stock set n = n + 1 + sleep(0.002)")
-                    time.sleep(0.1)
+            connection = databases.within(10, sell_one, connection, number)
         except engine.errors:
-            time.sleep(0.2)
+            connection = None
+        time.sleep(0.1)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,9 @@
 """A client that writes numbered rows into a Redis, each until it is on the disk, and remembers which were acknowledged.
 
     rows = Rows(lab.add_client(), address)     # from now on
-    ...; rows.stop(); rows.check()"""
+    ...; rows.stop(); rows.check()
+
+The client gives up a connection after a second without an answer, because it must also outlast a power cut of all nodes."""
 import collections
 import shutil
 import socket

@@ -1,13 +1,14 @@
 #!/usr/bin/python3 -SE
 """app.py PORT START-SECONDS SHARED KIND [DIRECTORY...]: a small HTTP server that stores numbers.
 
-PUT /N stores a number, GET /all lists the numbers, and GET / only answers. The server does not start while SHARED/dependency-down exists.
-KIND is one of:
+PUT /N stores a number, GET /all lists the numbers, GET / only answers, and GET /wait never answers. The server does not start while
+SHARED/dependency-down exists. KIND is one of:
 
     plain    stores nothing
     cached   appends to a file in SHARED, which it reads only at its start
     locked   like cached, and holds a lock on that file
     files    writes each number as a file into the first DIRECTORY"""
+import collections
 import fcntl
 import os
 import socket
@@ -15,7 +16,7 @@ import sys
 import time
 
 port, delay, shared, kind, *directories = sys.argv[1:]
-numbers = []
+numbers, waiting = [], collections.deque(maxlen=100)
 
 
 def store(number):
@@ -52,7 +53,11 @@ while True:
     with listener.accept()[0] as connection:
         try:
             connection.settimeout(0.3)
-            body = answer(*connection.recv(4096).decode().split()[:2])
+            request = connection.recv(4096).decode().split()[:2]
+            if request == ["GET", "/wait"]:
+                waiting.append(connection.dup())
+                continue
+            body = answer(*request)
             connection.sendall(("HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)).encode())
         except (OSError, TypeError):
             pass

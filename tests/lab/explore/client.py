@@ -6,6 +6,8 @@ import threading
 from lab import Asker, now
 from lab.rtnl import enter_namespace
 
+from .waiter import Waiter
+
 INTERVAL = 0.2
 ASK_INTERVAL = 0.05
 UNUSED = {4: "192.0.2.1", 6: "2001:db8::1"}
@@ -19,6 +21,7 @@ class Client:
         self.acks, self.error, self.started = [], "", now()
         addresses = {**UNUSED, family: workload.address}
         self.asker = Asker(machine, addresses[4], addresses[6], interval=ASK_INTERVAL, name="asker-" + workload.name)
+        self.waiter = Waiter(machine, workload)
         self.ends = threading.Event()
         threading.Thread(target=self.run, daemon=True).start()
         machine.lab.stopping.append(self.ends.set)

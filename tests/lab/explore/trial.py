@@ -16,6 +16,8 @@ TRUTH_TIME = 30
 OK_TIME = 60
 SETTLE_TIME = 10  # for haven to learn what the servers show
 CATCH_UP_TIME = 40
+RESET_TIME = 5  # from the first new connection until the old ones have been reset
+TRACKING_TIME = 2  # for the other nodes to learn of a connection
 TICK = 0.5
 # The states in which haven may wait for an operator after all faults have ended and all commands have been undone.
 OPERATOR_CODES = {"release-unconfirmed", "waiting-for-latest-data", "data-in-doubt", "waiting-for-files", "mirror-diverged"}
@@ -33,7 +35,7 @@ class Trial:
         self.actions, self.loss_accepted = [], False
         self.excused = {workload: set() for workload in site.workloads}  # the writes that were lost where that is allowed
         self.changed_at = self.critical_at = self.observed_at = now()
-        self.ok_since = self.current_since = None
+        self.ok_since = self.current_since = self.began_at = None
         self.demanded = []  # whether service was demanded, for each group in each judged step
 
     # waiting
@@ -96,6 +98,7 @@ class Trial:
         workloads = [w for w in self.site.workloads if not w.needs_fencing or self.s["arbiter"] == "fence"]
         cut = self.begin({"do": "power", "id": -1, "on": "owner", "group": 0, "variant": 0})
         self.require_service("truth", workloads, "of a power cut of %s, although health was OK" % cut.nodes[0])
+        self.check_waiting_clients(workloads)
         self.end(-1)
         self.recover()
         self.check_all_writes()
@@ -123,8 +126,21 @@ class Trial:
         self.site.note("must be served: " + (", ".join(w.name for w in expected) or "nothing"))
         self.pause(3)
         self.require_service("availability", self.site.workloads, "of the last event", self.expect.must_serve)
+        self.check_waiting_clients(list(filter(self.expect.must_serve, expected)))
         # An outage lasts until the status has had time to show it, and haven to give up.
         self.wait(lambda: not self.unserved() or now() > self.changed_at + TRUTH_TIME + 8, TRUTH_TIME + 8)
+
+    def check_waiting_clients(self, workloads):
+        """After one fault of one node, a client that was waiting either still has its connection, or has been reset."""
+        history = self.expect.history
+        if len(history) != 1 or len(history[0].nodes) > 1 or self.expect.may_have_split(history):
+            return
+        start = now()
+        for workload in workloads:
+            waiter = self.site.clients[workload].waiter
+            if (not self.wait(lambda: not waiter.has_waited_since(self.began_at - TRACKING_TIME), RESET_TIME, start) and
+                    not self.unserved([workload]) and waiter.is_forgotten(self.wait)):
+                self.fail("availability", [workload], "a client still waits on a connection that no server has")
 
     # recovery
 
@@ -245,6 +261,7 @@ class Trial:
         site.active[step["id"]] = action
         self.actions.append(action)
         self.expect.record(action)
+        self.began_at = now()
         action.begin()
         self.changed_at = now()
         if action.is_command and action.status is not None and is_settled:

@@ -13,7 +13,8 @@ from lab.tools import run
 
 APP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "app.py")
 BACKEND_PORTS = (8000, 8001)
-TIMEOUT = 2
+# The writing clients give up after these times, because they must outlast a power cut of all nodes. waiter.py has a client that does not.
+TIMEOUT, DATABASE_TIMEOUT = 2, 5
 
 
 def endpoint(address, port):
@@ -31,6 +32,7 @@ class Workload:
     hang_detection = None  # seconds, if haven notices a hang without a check
     start_time = 1
     disk_mib = 400
+    wait_request = b"GET /wait HTTP/1.0\r\n\r\n"
 
     def __init__(self, site, address):
         self.site, self.address = site, address
@@ -73,6 +75,13 @@ class Workload:
     def write(self, number):
         """Returns if the write is acknowledged, and raises OSError otherwise."""
         self.request("PUT /%d" % number)
+
+    @contextlib.contextmanager
+    def begin_waiting(self):
+        """Yields a socket on which the server sends nothing until it ends the connection."""
+        with socket.create_connection((self.address, self.port)) as connection:
+            connection.sendall(self.wait_request)
+            yield connection
 
     def read(self):
         return set(map(int, self.request("GET /all").split()))
@@ -258,42 +267,49 @@ class Database(Workload):
     def check(self, settings):
         return "check tcp { address = %s  port = %d  %s }" % (self.address, self.port, settings)
 
-    def write(self, number):
+    def call(self, function, *arguments, timeout=DATABASE_TIMEOUT):
         try:
-            if not self.connection or number % 25 == 0:
-                socket.create_connection((self.address, self.port), TIMEOUT).close()
-                self.connection = self.engine.connect()
-                if not self.site.has_served(self):
-                    self.engine.prepare(self.connection)
-            if not self.engine.insert(self.connection, number):
-                raise OSError("the commit came with a warning")
+            return databases.within(timeout, function, *arguments)
         except self.engine.errors as error:
-            self.connection = None
             raise OSError(str(error).strip()) from error
 
+    def write(self, number):
+        connection, self.connection = self.connection, None
+        if not connection or number % 25 == 0:
+            socket.create_connection((self.address, self.port), TIMEOUT).close()
+            connection = self.call(self.engine.connect)
+            if not self.site.has_served(self):
+                self.call(self.engine.prepare, connection)
+        if not self.call(self.engine.insert, connection, number):
+            raise OSError("the commit came with a warning")
+        self.connection = connection
+
+    @contextlib.contextmanager
+    def begin_waiting(self):
+        session = self.call(self.engine.connect)  # It is closed when it is freed.
+        with socket.socket(fileno=os.dup(session.fileno() if self.name == "postgresql" else session._sock.fileno())) as connection:
+            connection.setblocking(True)
+            yield connection
+
     def query(self, statement):
-        try:
+        def ask():
             with contextlib.closing(self.engine.connect()) as session:
                 cursor = session.cursor()
                 cursor.execute(statement)
                 return cursor.fetchall()
-        except self.engine.errors as error:
-            raise OSError(str(error).strip()) from error
+        return self.call(ask)
 
     def begin_transaction(self):
         """Returns a session with an uncommitted write, or None."""
         try:
-            session = self.engine.connect()
-            session.cursor().execute(self.engine.INSERT, (0,))
+            session = self.call(self.engine.connect)
+            self.call(session.cursor().execute, self.engine.INSERT, (0,))
             return session
-        except self.engine.errors:
+        except OSError:
             return None
 
     def read(self):
-        try:
-            return set(databases.fetch(self.engine))
-        except self.engine.errors as error:
-            raise OSError(str(error).strip()) from error
+        return set(self.call(databases.fetch, self.engine, timeout=30))
 
 
 class PostgreSQL(Database):
@@ -358,6 +374,7 @@ class Redis(Workload):
     name, program, port, loss = "redis", "redis-check-rdb", 6379, 5  # redis-server is a link to that program
     is_replicated = needs_strong_quorum = needs_fencing = is_volatile = True
     hang_detection, start_time = 90, 10
+    wait_request = b"SUBSCRIBE nothing\r\n"
 
     @staticmethod
     def missing():

@@ -51,7 +51,7 @@ import os, socket, sys, time
 kind, host, end = sys.argv[1], sys.argv[2], time.monotonic() + 2400
 def connect():
     if kind == "redis":
-        link = socket.create_connection((host, 6379), 2).makefile("rw", newline="")
+        link = socket.create_connection((host, 6379)).makefile("rw", newline="")
         def send(line):
             link.write(line + "\\r\\n")
             link.flush()
@@ -59,8 +59,7 @@ def connect():
         send("AUTH secret")
         return lambda n, value: send("SET %d %s" % (n, value))
     import psycopg2
-    link = psycopg2.connect(host=host, port=5433, user="postgres", connect_timeout=2, keepalives_idle=1, keepalives_interval=1,
-                            tcp_user_timeout=2000, options="-c synchronous_commit=local")
+    link = psycopg2.connect(host=host, port=5433, user="postgres", options="-c synchronous_commit=local")
     link.autocommit = True
     return lambda n, value: link.cursor().execute("insert into t values (%s, %s)", (n, value))
 write = None
