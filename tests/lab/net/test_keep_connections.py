@@ -494,3 +494,21 @@ def test_large_number_of_connections_is_shown_as_a_lower_bound(lab, cluster):
     s.wait_kept(1000, "alpha")
     assert "at least 1000 earlier connections continue on alpha" in s.c.haven("status").stdout
     close(old + [listener])
+
+
+@pytest.mark.skipif(not os.environ.get("HAVEN_EARLIER_BUILD"), reason="HAVEN_EARLIER_BUILD is not set")
+def test_connections_are_kept_to_and_from_a_node_of_the_earlier_release(lab, cluster):
+    s = Site(lab, cluster)
+    beta = s.c["beta"]
+    beta.stop()
+    beta.program = os.path.abspath(os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin", "havend"))
+    beta.start()
+    first = s.connect()
+    s.move("beta")
+    first[0].settimeout(5)
+    with pytest.raises(TimeoutError):  # It outlasts the test of the forwarding.
+        first[0].recv(1)
+    second = s.connect()
+    assert (served_by(first), served_by(second)) == ({"alpha"}, {"beta"})
+    s.move("alpha")
+    assert (served_by(first + s.connect()), served_by(second)) == ({"alpha"}, {"beta"})
