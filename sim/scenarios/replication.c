@@ -487,6 +487,19 @@ static void test_target_declines_switchover(struct scenario_context *s)
         scenario_expect_writes(s, span_ms(100));
 }
 
+/* Tests rule 16 with a primary that is not on its preferred node. group1 never fails back. */
+static void test_declined_switchover_goes_nowhere(struct scenario_context *s)
+{
+        scenario_move_group(s, 1, 0);
+        scenario_run_for(s, span_s(4));
+        world_set_mirror_backlog(s->w, 2, 1, true);
+        scenario_move_group(s, 1, 2);
+        scenario_run_for(s, span_s(2));
+        world_set_prerequisite_missing(s->w, 2, 1, true);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 1, 0);
+}
+
 /* Checks that a former primary becomes a replica only after its node has released the group (replication rule
  * K8). Until then the node has the virtual IP, so clients would write to a replica. */
 static void test_release_precedes_demotion(struct scenario_context *s)
@@ -626,6 +639,10 @@ const struct scenario scenarios_replication[] = {
         REPLICATION_SCENARIO("replication-switchover-stalls-briefly",
                              "a switchover stalls writes only briefly, and writes resume if its target fails",
                              test_switchover_and_back),
+        {"replication-declined-switchover-goes-nowhere",
+         "a database does not go to a third node when the target declines a switchover",
+         {.nodes = 3, .replicated = 2, .groups = 2, .arbiter = &arbiter_witness},
+         test_declined_switchover_goes_nowhere},
         {"replication-declined-switchover-stops-nothing",
          "a database and its colocated group keep running when the target declines a switchover",
          {.nodes = 3,

@@ -220,7 +220,7 @@ REMOVALS = [
     ("a group is ready before its database is", 16, T,
      "(is_preparing_for_switchover(c, g) || migration_delays_ready_report(c, g))", "!t->warm_ready", "replication-declined-switchover-stops-nothing"),
     ("a declined switchover is not canceled", 16, GA,
-     "|| is_switchover_declined(c, g, a))", ")", "replication-declined-switchover-stops-nothing"),
+     "|| is_switchover_declined(c, g, a))", ")", "replication-declined-switchover-goes-nowhere"),
     ("a node told to release what it never held says nothing", 17, T,
      "        if (a->from != NODE_NONE && is_self(c, a->from))\n                ownership_seal_epoch(t, a->from_epoch);\n", "", "released-then-rebooted-same-epoch"),
     ("a restarted core revives what was being let go", 18, T,
