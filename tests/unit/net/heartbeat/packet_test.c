@@ -288,6 +288,20 @@ static void a_restarting_group_is_sent_as_recorded(void **state)
         assert_true(sample_messages_equal(&message, &back));
 }
 
+static void a_held_group_is_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-held.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.group[0].state = OWNERSHIP_FAILED;
+        message.group[0].start_failed = true;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back));
+}
+
 /* The section follows those of an earlier release, which skips it. */
 static void a_migration_is_sent_as_recorded(void **state)
 {
@@ -673,6 +687,7 @@ int main(void)
                 cmocka_unit_test(repairs_and_last_sync_sets_are_sent_as_recorded),
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
+                cmocka_unit_test(a_held_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
                 cmocka_unit_test(frozen_groups_are_sent_as_recorded),
                 cmocka_unit_test(the_restart_report_is_sent_as_recorded),
