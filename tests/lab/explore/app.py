@@ -2,17 +2,19 @@
 """app.py PORT START-SECONDS SHARED KIND [DIRECTORY...]: a small HTTP server that stores numbers.
 
 PUT /N stores a number, GET /all lists the numbers, GET / only answers, and GET /wait never answers. The server does not start while
-SHARED/dependency-down exists. KIND is one of:
+SHARED/dependency-down exists. SHARED/page-PORT-HOST has the seconds that GET / takes, or the word "maintenance". KIND is one of:
 
     plain    stores nothing
     cached   appends to a file in SHARED, which it reads only at its start
     locked   like cached, and holds a lock on that file
     files    writes each number as a file into the first DIRECTORY"""
 import collections
+import contextlib
 import fcntl
 import os
 import socket
 import sys
+import threading
 import time
 
 port, delay, shared, kind, *directories = sys.argv[1:]
@@ -38,6 +40,19 @@ def answer(method, path):
     return " ".join(numbers) if path == "/all" else ""
 
 
+def read_page_setting():
+    try:
+        with open("%s/page-%s-%s" % (shared, port, socket.gethostname()), encoding="ascii") as f:
+            return f.read().strip()
+    except FileNotFoundError:
+        return "0"
+
+
+def respond(connection, body="", status="200 OK"):
+    with connection, contextlib.suppress(OSError):
+        connection.sendall(("HTTP/1.0 %s\r\nContent-Length: %d\r\n\r\n%s" % (status, len(body), body)).encode())
+
+
 time.sleep(float(delay))
 if os.path.exists(shared + "/dependency-down"):
     sys.exit("the dependency is down")
@@ -57,7 +72,12 @@ while True:
             if request == ["GET", "/wait"]:
                 waiting.append(connection.dup())
                 continue
-            body = answer(*request)
-            connection.sendall(("HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)).encode())
+            page = read_page_setting() if request == ["GET", "/"] else "0"
+            if page == "maintenance":
+                respond(connection, status="503 Service Unavailable\r\nRetry-After: 600")
+            elif page != "0":
+                threading.Timer(float(page), respond, [connection.dup()]).start()
+            else:
+                respond(connection, answer(*request))
         except (OSError, TypeError):
             pass

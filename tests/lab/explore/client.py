@@ -10,15 +10,17 @@ from .waiter import Waiter
 
 INTERVAL = 0.2
 ASK_INTERVAL = 0.05
+VISITOR_TIMEOUT = 30
 UNUSED = {4: "192.0.2.1", 6: "2001:db8::1"}
 
 
 class Client:
-    """`acks` has (time, number) of each acknowledged write, and `error` the last failure."""
+    """`acks` has (time, number) of each acknowledged write, and `failures` (begin, end, text) of each failed request.
+    `error` is the last text."""
 
     def __init__(self, machine, workload, family):
         self.machine, self.workload = machine, workload
-        self.acks, self.error, self.started = [], "", now()
+        self.acks, self.failures, self.error, self.started = [], [], "", now()
         addresses = {**UNUSED, family: workload.address}
         self.asker = Asker(machine, addresses[4], addresses[6], interval=ASK_INTERVAL, name="asker-" + workload.name)
         self.waiter = Waiter(machine, workload)
@@ -29,13 +31,24 @@ class Client:
     def run(self):
         enter_namespace(self.machine.netns_path)
         for number in itertools.count(1):
-            try:
-                self.workload.write(number)
+            if self.attempt(lambda: self.workload.write(number)):
                 self.acks.append((now(), number))
-            except OSError as error:
-                self.error = str(error)
             if self.ends.wait(INTERVAL):
                 return
+
+    def attempt(self, request):
+        began = now()
+        try:
+            request()
+            return True
+        except OSError as error:
+            self.error = str(error)
+            self.failures.append((began, now(), self.error))
+            return False
+
+    def visit(self):
+        """Requests the front page with the patience of a visitor."""
+        self.call(lambda: self.attempt(lambda: self.workload.request("GET /", VISITOR_TIMEOUT)))
 
     def call(self, function):
         """Runs the function on the client's network."""

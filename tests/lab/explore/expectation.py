@@ -5,11 +5,12 @@ from .scenario import is_strong
 
 FAILURE_TIMEOUTS = {"dead = 3s": 3, "profile = default": 0.5, "profile = fast": 0.1, "profile = wan": 5, "profile = auto": 2}
 CHECK_TIMES = {"none": 0, "default": 4, "slow": 18}
+OTHER_NODE_INTERVAL = 600  # A group with storage that has failed everywhere tries another node only this often.
 # These actions concern no node's copy of the data.
 HARMLESS_TO_DATA = {"backend-down", "provider-down", "system-upgrade", "arbiter-down", "long-transaction", "started-by-hand",
-                    "address-added", "typing-error"}
+                    "address-added", "typing-error", "slow", "maintenance-page", "service-restart"}
 # These actions are over as soon as they have begun.
-MOMENTARY = {"crash", "havend-crash", "network-restart", "move", "chore", "database-restart"}
+MOMENTARY = {"crash", "havend-crash", "network-restart", "move", "chore", "database-restart", "service-restart"}
 NODE_FAULTS = ("power", "pause", "cable", "silence", "partition", "packet-loss", "disk-failure", "network-restart", "havend-crash")
 
 
@@ -62,7 +63,8 @@ class Expectation:
         sides = self.sides() or []
         majority = [side for side in sides if 2 * len(side) > self.s["nodes"]]
         halves = [side for side in sides if 2 * len(side) == self.s["nodes"] and self.reaches_arbiter(side)]
-        disturbing = [action for action in self.recent if action.name in NODE_FAULTS + ("arbiter-down", "havend-stop", "disk-full")]
+        disturbing = [action for action in self.recent
+                      if action.name in NODE_FAULTS + ("arbiter-down", "havend-stop", "shutdown", "disk-full")]
         is_first_fault = len(disturbing) == 1 and (self.s["nodes"] == 2 or self.s["arbiter"] != "none")
         return majority or (halves if is_first_fault else [])
 
@@ -134,6 +136,18 @@ class Expectation:
         results = [self.can_serve(workload, side) for side in self.sides_with_quorum()]
         return bool(results) and (all(results) if is_strong(self.s) else any(results))
 
+    def may_hold_still(self, workload):
+        """Whether the group has storage, may have failed on every node, and may be waiting on one that still cannot run it."""
+        def is_failure(action):
+            if action.name in ("crash", "hang", "cannot-start"):
+                return action.workload is workload
+            return (action.name == "disk-failure" or (action.name == "disk-full" and action.variant == "/mnt") or
+                    (action.name == "dependency-down" and workload.uses_dependency))
+        awake = set(filter(self.site.is_awake, self.site.names))
+        failed = {name for action in self.history if is_failure(action) for name in action.nodes}
+        return (workload.is_replicated and awake <= failed and
+                any(action.name != "crash" and is_failure(action) and awake & set(action.nodes) for action in self.site.active.values()))
+
     def bound(self, workload):
         """The seconds for the failure timeout, the detection of the fault, the restart attempts and the start."""
         attempts = 1 + (int(self.s["restart"][0]) if self.s["on-failure"] == "restart" else 0)
@@ -142,7 +156,14 @@ class Expectation:
         hang = max((action.workload.hang_detection or 0) + 10 for action in self.history) if any(
             action.name in ("hang", "disk-failure", "disk-full", "shared-memory-removed") for action in self.history) else 0
         silence = 20 if any(action.name == "silence" for action in self.history) else 0
-        return 15 + 3 * FAILURE_TIMEOUTS[self.s["timing"]] + (attempts + 1) * start_time + CHECK_TIMES[self.s["check"]] + hang + silence
+        slow = max((action.page() for action in self.site.actions("slow")), default=0)
+        return (15 + 3 * FAILURE_TIMEOUTS[self.s["timing"]] + (attempts + 1) * start_time + CHECK_TIMES[self.s["check"]] + hang + silence +
+                slow + OTHER_NODE_INTERVAL * self.may_hold_still(workload))
+
+    def is_at_rest(self):
+        """Whether the cluster is healthy, and nothing but the next action could interrupt a client."""
+        may_fail_back = self.s["failback"] == "auto" and any(client.owner() != self.site.names[0] for client in self.site.clients.values())
+        return not self.history and not may_fail_back and self.s["timing"] != "profile = fast"
 
     def may_have_split(self, actions):
         """Whether a weak quorum has allowed two owners."""

@@ -4,17 +4,23 @@ import os
 import signal
 import time
 
-from .workloads import BACKEND_PORTS
+from lab import now
+
+from .workloads import BACKEND_PORTS, Nginx, Process, Service
 
 ONE_NODE = ("owner", "owner", "other", "third")
 ANY_NODES = ONE_NODE + ("all",)
+SHUTDOWN_TIME = 120  # then the administrator cuts the power
 
 
 class Action:
-    """An action is in `site.active` from just before begin() until just before end()."""
+    """An action is in `site.active` from just before begin() until just before end().
+
+    One server would fail no request because of an action that `is_routine`. Such an action is watched for at least `duration` seconds."""
 
     name, weight, targets, variants = None, 2, ONE_NODE, (None,)
-    is_command = False
+    is_command = is_routine = False
+    duration = 0
 
     def __init__(self, site, workload, nodes, variant):
         self.site, self.workload, self.nodes, self.variant = site, workload, nodes, variant
@@ -55,6 +61,27 @@ class Power(Action):
             self.site.power_on(name)
 
 
+class Shutdown(Action):
+    """This is routine only on a node that serves no group."""
+    name, weight, targets, variants = "shutdown", 4, ANY_NODES, ("reboot", "poweroff")
+
+    def begin(self):
+        nodes, end = self.awake(), now() + SHUTDOWN_TIME
+        self.is_routine = not any(client.owner() in self.nodes for client in self.site.clients.values())
+        for node in nodes:
+            node.sh("systemctl --no-block " + self.variant, check=False)  # The shutdown can kill the shell.
+        while any(node.machine.powered for node in nodes) and now() < end:
+            time.sleep(0.1)
+        with self.site.power:
+            for node in nodes:
+                self.site.note("%s: %s" % ("the shutdown hangs" if node.machine.powered else "halted", node.name))
+                self.site.lab.power_cut(node.machine)
+
+    def end(self):
+        for name in self.nodes:
+            self.site.power_on(name)
+
+
 class Pause(Action):
     name, weight, targets = "pause", 4, ANY_NODES
 
@@ -92,6 +119,7 @@ class HavendStop(Action):
 
 class SystemUpgrade(Action):
     name, weight, targets, variants = "system-upgrade", 1, ANY_NODES, ("systemctl daemon-reexec", "systemctl restart dbus")
+    is_routine = True
 
     def begin(self):
         for node in self.awake():
@@ -178,7 +206,7 @@ class NetworkRestart(Action):
 
 
 class ArbiterDown(Action):
-    name, targets = "arbiter-down", ("none",)
+    name, targets, is_routine = "arbiter-down", ("none",), True
 
     @staticmethod
     def applies(s, workload):
@@ -264,6 +292,57 @@ class DependencyDown(Crash):
         set_flag(self.site.shared + "/dependency-down", self.site.actions(self.name))
 
 
+class Slow(Action):
+    """The front page, which the check requests, takes this many seconds. Writes stay fast. A proxy's back ends serve all nodes."""
+    name, weight, targets, variants = "slow", 6, ("owner", "owner", "other", "all", "all"), (2, 8)
+    is_routine, duration = True, 20
+
+    @staticmethod
+    def applies(s, workload):
+        return issubclass(workload, (Process, Nginx))
+
+    def page(self):
+        """The delay stays below the timeouts that the administrator has set in the check and in HAProxy."""
+        s = self.site.s
+        return min(self.variant, 2 if s["check"] == "slow" else 4 if self.workload.uses_backend and "haproxy" in s["workloads"] else 8)
+
+    def flags(self):
+        if self.workload.uses_backend:
+            return ["%s/page-%d-%s" % (self.site.backend_shared, port, self.site.backend.name) for port in BACKEND_PORTS]
+        return ["%s/page-%d-%s" % (self.site.shared, self.workload.port, name) for name in self.nodes]
+
+    def begin(self):
+        pages = {flag: action.page() for action in self.site.actions("slow", "maintenance-page") for flag in action.flags()}
+        for flag in self.flags():
+            with open(flag + ".new", "w", encoding="ascii") as f:
+                print(pages.get(flag, 0), file=f)
+            os.rename(f.name, flag)
+
+    end = begin
+
+
+class MaintenancePage(Slow):
+    """The front page has status 503 and a Retry-After header, as during an update of the application."""
+    name, weight, variants = "maintenance-page", 5, (None,)
+
+    def page(self):
+        return "maintenance"
+
+
+class ServiceRestart(Action):
+    """An administrator or a package restarts the unit where it runs. One server would serve again when the command returns."""
+    name, weight, targets, variants = "service-restart", 8, ("owner", "owner", "all"), ("restart", "try-restart")
+    is_routine, duration = True, 10
+
+    @staticmethod
+    def applies(s, workload):
+        return issubclass(workload, (Service, Nginx))
+
+    def begin(self):
+        for node in self.awake():
+            node.sh("systemctl is-active -q {0} && systemctl {1} {0}".format(self.workload.name, self.variant), check=False)
+
+
 class SharedMemoryRemoved(Action):
     """systemd-logind does that at a logout. The sessions survive, but no new one begins."""
     name, weight, targets = "shared-memory-removed", 3, ("owner",)
@@ -279,6 +358,7 @@ class SharedMemoryRemoved(Action):
 
 class LongTransaction(Action):
     name, weight, targets = "long-transaction", 3, ("none",)
+    is_routine = True
 
     @staticmethod
     def applies(s, workload):
@@ -313,6 +393,7 @@ class BackendDown(Action):
 
 class ProviderDown(Action):
     name, weight, targets, variants = "provider-down", 12, ("none",), (503, 401, "metadata")
+    is_routine = True
 
     @staticmethod
     def applies(s, workload):
@@ -329,7 +410,7 @@ class ProviderDown(Action):
 # an administrator's mistakes, which stay until the next boot unless end() undoes them
 
 class StartedByHand(Action):
-    name, targets = "started-by-hand", ("other", "third")
+    name, targets, is_routine = "started-by-hand", ("other", "third"), True
 
     @staticmethod
     def applies(s, workload):
@@ -356,6 +437,7 @@ class AddressAdded(Action):
 class TypingError(Action):
     """The configuration file is saved with a mistake, and reloaded."""
     name, targets, LINE = "typing-error", ANY_NODES, b"gruop {\n"
+    is_routine = True
 
     def edit(self, name, change):
         with open(self.site.c.config_path(name), "r+b") as f:
@@ -424,6 +506,7 @@ class Stop(Command):
 
 class Maintenance(Command):
     name, weight, targets = "maintenance", 1, ("none",)
+    is_routine = True
 
     def words(self):
         return ["maintenance", "on"]
@@ -433,7 +516,7 @@ class Maintenance(Command):
 
 
 class Chore(Command):
-    name, variants = "chore", ("reload", "restart", "clear")
+    name, variants, is_routine = "chore", ("reload", "restart", "clear"), True
 
     def begin(self):
         for node in self.awake():
@@ -478,6 +561,7 @@ class ApplyMistake(Apply):
 
 
 ACTIONS = {kind.name: kind for kind in (
-    Power, Pause, HavendCrash, HavendStop, SystemUpgrade, DiskFull, DiskFailure, Cable, Silence, Partition, PacketLoss, NetworkRestart,
-    ArbiterDown, Crash, Hang, CannotStart, DependencyDown, SharedMemoryRemoved, LongTransaction, BackendDown, ProviderDown, StartedByHand,
-    AddressAdded, TypingError, Move, Standby, Stop, Maintenance, Chore, DatabaseRestart, Apply, ApplyMistake)}
+    Power, Shutdown, Pause, HavendCrash, HavendStop, SystemUpgrade, DiskFull, DiskFailure, Cable, Silence, Partition, PacketLoss,
+    NetworkRestart, ArbiterDown, Crash, Hang, CannotStart, DependencyDown, Slow, MaintenancePage, ServiceRestart, SharedMemoryRemoved,
+    LongTransaction, BackendDown, ProviderDown, StartedByHand, AddressAdded, TypingError, Move, Standby, Stop, Maintenance, Chore,
+    DatabaseRestart, Apply, ApplyMistake)}

@@ -41,7 +41,8 @@ class Site:
         self.unfinished = []  # the commands that the operator has not been able to undo yet
         self.undone_at, self.stopped = 0, set()
         self.shared = os.path.join(lab.directory, "shared")
-        os.mkdir(self.shared)
+        self.backend_shared = os.path.join(self.shared, "backend")
+        os.makedirs(self.backend_shared)
         os.chmod(lab.directory, 0o755)
         self.c = Nodes(lab, self.names, groups=[], watch=False, product=product)
         self.nodes = self.c.nodes
@@ -101,7 +102,7 @@ class Site:
     # the machines
 
     def start_backend(self, port):
-        self.backend_processes[port] = self.backend.start("backend", APP, port, 0, "/nonexistent", "plain")
+        self.backend_processes[port] = self.backend.start("backend", APP, port, 0, self.backend_shared, "plain")
 
     def start_arbiter(self):
         if self.s["arbiter"] == "witness":
@@ -168,7 +169,8 @@ class Site:
 
     def power_on(self, name):
         with self.power:
-            if self.c.machine(name).powered or self.affected("power", name) or self.is_being_fenced(name):
+            is_kept_off = self.affected("power", name) or self.affected("shutdown", name)
+            if self.c.machine(name).powered or is_kept_off or self.is_being_fenced(name):
                 return
             self.note("power on: " + name)
             if self.s["arbiter"] == "fence":

@@ -8,14 +8,16 @@ import pytest
 
 from explore import scenario
 from explore.client import Client
+from explore.expectation import OTHER_NODE_INTERVAL, Expectation
+from explore.faults import CannotStart, DependencyDown
 from explore.search import Search, describe, missing
 from explore.site import Site
 from explore.trial import REDUNDANCY_TIME, run_scenario
-from explore.workloads import Process
+from explore.workloads import Mirror, Process
 from lab.ask import Claim
 
 CASES = sorted(glob.glob(os.path.join(os.path.dirname(__file__), "cases", "*.json")))
-SEEDS = [40, 41, 103, 135, 154, 241, 245, 325]  # Together, they have every workload and most actions.
+SEEDS = [52, 154, 293, 773, 853, 1058, 1099, 1101]  # Together, they have every workload and most actions.
 POWER_CUT = ("power", "owner", 0, "judge")
 
 
@@ -49,7 +51,7 @@ def test_case(path):
 def test_fixed_seeds(tmp_path):
     """These scenarios are short. Choose others if a change of the generator makes them long."""
     with Search(str(tmp_path), jobs=3) as search:
-        _, failures = search.run(map(scenario.generate, (2966, 3458, 1776)))
+        _, failures = search.run(map(scenario.generate, (2966, 3458, 118971)))
     assert failures == 0, "".join(path.read_text() for path in tmp_path.glob("*.txt"))
 
 
@@ -65,6 +67,14 @@ def test_a_second_failover_is_demanded_once_the_replica_is_current(workload, mon
     assert result["demanded"] == [True] * 4, result["story"]
 
 
+@pytest.mark.parametrize("workload, name, target, variant", [
+    ("mirror", "slow", "all", 8), ("everywhere", "slow", "owner", 8), ("nginx", "maintenance-page", "all", None),
+    ("service", "service-restart", "owner", "restart"), ("postgresql", "shutdown", "other", "reboot")])
+def test_routine_work_does_no_harm(workload, name, target, variant):
+    result = check_passes(plain_scenario(workload, (name, target, variant, "judge"), check="default", **{"start-time": 4}))
+    assert "no request may fail" in result["story"]
+
+
 # Each of these breaks the setup without the explorer's knowledge.
 
 def asynchronous_commits(monkeypatch):
@@ -77,6 +87,11 @@ def no_arbiter(monkeypatch):
 
 def no_check(monkeypatch):
     monkeypatch.setattr(Process, "check", lambda workload, settings: "")
+
+
+def impatient_check(monkeypatch):
+    check = Process.check
+    monkeypatch.setattr(Process, "check", lambda workload, settings: check(workload, "timeout = 1s"))
 
 
 def no_restart(monkeypatch):
@@ -97,6 +112,7 @@ BROKEN = [
     ("truth", no_check, plain_scenario("process", ("hang", "owner", None, 120), check="default"), "but health is"),
     ("truth", firewall_on_beta, plain_scenario("process", failback="auto"), "although health was OK"),
     ("planned", firewall_on_beta, plain_scenario("process", ("move", "other", None, 0), failback="auto"), "'move' exited with 0"),
+    ("harm", impatient_check, plain_scenario("process", ("slow", "all", 2, "judge"), check="default"), "requests failed after 'slow'"),
 ]
 
 
@@ -117,6 +133,17 @@ def test_a_seed_determines_a_valid_scenario_whose_actions_all_end():
         for each in [s, *scenario.simpler(s)]:
             assert scenario.is_valid(each)
             assert {step["id"] for step in each["history"] if "do" in step} == {step["end"] for step in each["history"] if "end" in step}
+
+
+@pytest.mark.parametrize("kind, has_failed_everywhere, is_still_broken, may_wait", [
+    (Mirror, True, True, True), (Mirror, True, False, False), (Mirror, False, True, False), (Process, True, True, False)])
+def test_only_storage_that_has_failed_everywhere_may_wait_for_another_node(kind, has_failed_everywhere, is_still_broken, may_wait):
+    site = types.SimpleNamespace(s=plain_scenario(kind.name), names=["alpha", "beta"], shared="", is_awake=bool, actions=lambda *_: [])
+    workload, expect = kind(site, "10.77.0.131"), Expectation(site)
+    broken = CannotStart(site, workload, ["alpha"], "crashed")
+    site.active = {0: broken} if is_still_broken else {}
+    expect.history = [DependencyDown(site, workload, site.names, None)] * has_failed_everywhere + [broken]
+    assert (expect.bound(workload) > OTHER_NODE_INTERVAL) == may_wait
 
 
 @pytest.mark.parametrize("answers, has_two_owners", [("a a b b b", False), ("a ab b b", False), ("a b b b b b a a a a a b", False),

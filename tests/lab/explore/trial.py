@@ -1,4 +1,4 @@
-"""Runs one scenario, and judges it by five properties: safety, availability, recovery, truth, and planned operations."""
+"""Runs one scenario, and judges it by six properties: safety, availability, recovery, truth, planned operations, and no harm."""
 import itertools
 import re
 import time
@@ -141,6 +141,24 @@ class Trial:
             if (not self.wait(lambda: not waiter.has_waited_since(self.began_at - TRACKING_TIME), RESET_TIME, start) and
                     not self.unserved([workload]) and waiter.is_forgotten(self.wait)):
                 self.fail("availability", [workload], "a client still waits on a connection that no server has")
+
+    # no harm
+
+    def check_no_harm(self, action, began):
+        """An event that one server survives without a failed request causes none under haven."""
+        self.site.note("no request may fail")
+        while now() < self.changed_at + action.duration:
+            if action.name == "slow":
+                self.site.clients[action.workload].visit()
+            self.tick()
+        for workload, client in self.site.clients.items():
+            since = self.changed_at if action.name == "service-restart" and workload is action.workload else began
+            # A request may have timed out because the computer was busy.
+            failures = [(begin, text) for begin, end, text in client.failures
+                        if begin >= since and (end - begin < 1 or self.site.lab.late.between(begin, end) < (end - begin) / 2)]
+            if failures:
+                raise Violation("harm", "%s: %d requests failed after '%s', the first at %.1f s (%s)" % (
+                    workload.name, len(failures), action.name, failures[0][0] - self.site.began, failures[0][1]))
 
     # recovery
 
@@ -295,8 +313,11 @@ class Trial:
                 continue
             if "do" in step and previous.get("wait") == "judge":  # The other waits let a fault meet a cluster that is still recovering.
                 self.wait(lambda: not self.expect.recent or not self.expect.can_settle(), CATCH_UP_TIME)
-            self.begin(step) if "do" in step else self.end(step["end"])
+            began, was_at_rest = now(), self.expect.is_at_rest()
+            action = self.begin(step) if "do" in step else self.end(step["end"])
             self.check_availability() if step["wait"] == "judge" else self.pause(step["wait"])
+            if step["wait"] == "judge" and was_at_rest and action and action.is_routine:
+                self.check_no_harm(action, began)
             self.check_safety()
             if step["wait"] == "judge" and self.ok_since and self.site.actions("cannot-start", "disk-full", "disk-failure", "arbiter-down"):
                 self.check_fault_is_seen()

@@ -64,8 +64,8 @@ class Workload:
         """Asks the servers, not haven. Called on the client's network while the client is served; may raise OSError."""
         return True
 
-    def request(self, line):
-        with socket.create_connection((self.address, self.port), TIMEOUT) as connection:
+    def request(self, line, timeout=TIMEOUT):
+        with socket.create_connection((self.address, self.port), timeout) as connection:
             connection.sendall((line + " HTTP/1.0\r\n\r\n").encode())
             head, _, body = connection.makefile("rb").read().decode().partition("\r\n\r\n")
         if head.split()[1:2] != ["200"]:
