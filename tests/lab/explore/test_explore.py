@@ -99,6 +99,11 @@ def no_restart(monkeypatch):
     monkeypatch.setattr(Site, "compose", lambda site: compose(site).replace("on-failure = restart", "on-failure = stop"))
 
 
+def no_resets(monkeypatch):
+    resources = Process.resources
+    monkeypatch.setattr(Process, "resources", lambda workload: "reset-connections = no\n    " + resources(workload))
+
+
 def firewall_on_beta(monkeypatch):
     rules = "table inet lab { chain input { type filter hook input priority 0; tcp dport %d drop; }; }" % Process.port
     monkeypatch.setattr(Process, "boot", lambda workload, server: server.name == "beta" and server.machine.run("nft", rules))
@@ -108,6 +113,7 @@ BROKEN = [
     ("safety", asynchronous_commits, plain_scenario("postgresql", POWER_CUT), "are lost"),
     ("safety", no_arbiter, plain_scenario("process", ("partition", "owner", "both ways", 15)), "two nodes answered"),
     ("availability", no_restart, plain_scenario("process", ("crash", "owner", "killed", "judge")), "of the last event"),
+    ("availability", no_resets, plain_scenario("process", POWER_CUT), "still waits"),
     ("recovery", no_restart, plain_scenario("process", ("crash", "owner", "killed", 0)), "not served after the last fault"),
     ("truth", no_check, plain_scenario("process", ("hang", "owner", None, 120), check="default"), "but health is"),
     ("truth", firewall_on_beta, plain_scenario("process", failback="auto"), "although health was OK"),
