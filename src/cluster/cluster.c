@@ -531,9 +531,9 @@ static void renumber_peer_reports(struct cluster *c, const struct cluster_settin
 
 static void replace_settings(struct cluster *c, const struct cluster_settings *settings)
 {
-        struct group_ownership ownership[CLUSTER_GROUPS_MAX];
-        struct group_bookkeeping tracking[CLUSTER_GROUPS_MAX];
-        struct group_replication copies[CLUSTER_GROUPS_MAX];
+        struct group_ownership ownership[CLUSTER_GROUPS_MAX] = {0};
+        struct group_bookkeeping tracking[CLUSTER_GROUPS_MAX] = {0};
+        struct group_replication copies[CLUSTER_GROUPS_MAX] = {0};
 
         for (uint8_t j = 0; j < settings->group_count; j++) {
                 int i = cluster_group_index(c, settings->group[j].id);

@@ -144,10 +144,16 @@ static bool compare_with_node(struct copy *c, int node, const char *path, char w
 
         if (!other)
                 return false;
-        json_object_foreach(own, name, entry) if (!json_equal(entry, json_object_get(other, name)))
-                add_difference(c, node, name, entry, json_object_get(other, name));
-        json_object_foreach(other, name, entry) if (!json_object_get(own, name))
-                add_difference(c, node, name, NULL, entry);
+        json_object_foreach(own, name, entry)
+        {
+                if (!json_equal(entry, json_object_get(other, name)))
+                        add_difference(c, node, name, entry, json_object_get(other, name));
+        }
+        json_object_foreach(other, name, entry)
+        {
+                if (!json_object_get(own, name))
+                        add_difference(c, node, name, NULL, entry);
+        }
         if (json_equal(own, other))
                 return true;
         json_object_set_new(c->outdated[node], path, json_true());
@@ -190,12 +196,13 @@ static bool stage_on_node(struct copy *c, int node, char why[static ADMIN_ERROR_
         const char *path;
         json_t *unused;
 
-        json_object_foreach(
-                c->outdated[node], path,
-                unused) if (!admin_session_request(c->session, node,
-                                                   json_pack("{s:s, s:s, s:O}", "op", "stage-path", "path",
-                                                             path, "tree", json_object_get(c->trees, path)),
-                                                   why)) return false;
+        json_object_foreach(c->outdated[node], path, unused)
+        {
+                json_t *request = json_pack("{s:s, s:s, s:O}", "op", "stage-path", "path", path, "tree",
+                                            json_object_get(c->trees, path));
+                if (!admin_session_request(c->session, node, request, why))
+                        return false;
+        }
         const json_t *response =
                 admin_session_request(c->session, node, json_pack("{s:s}", "op", "save-paths"), why);
         return json_object_set(c->saved, c->session->node[node].name, json_object_get(response, "saved")) ==

@@ -275,9 +275,11 @@ static json_t *list_steps(const json_t *job)
                 if (!fresh || is_directory(fresh) != is_directory(entry))
                         json_array_insert_new(steps, 0, json_pack("[s, b]", name, true));
         }
-        json_object_foreach(json_object_get(job, "files"), name, entry) json_array_append_new(
-                json_has_string(json_object_get(tree, name), "type", "link") ? links : steps,
-                json_pack("[s, b]", name, false));
+        json_object_foreach(json_object_get(job, "files"), name, entry)
+        {
+                bool is_link = json_has_string(json_object_get(tree, name), "type", "link");
+                json_array_append_new(is_link ? links : steps, json_pack("[s, b]", name, false));
+        }
         json_array_extend(steps, links);
         return steps;
 }

@@ -4,6 +4,7 @@
 #include "../../cluster/sample.h"
 #include "base/text.h"
 #include "daemon/core/config/admin.h"
+#include "daemon/core/group/connections.h"
 #include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/types/database/data_helper.h"
@@ -47,6 +48,13 @@ int core_find_group(const struct core *of, const char *name, char *text, size_t 
 int core_find_node(const struct core *of, const char *name, char *text, size_t size)
 {
         return BETA;
+}
+bool core_connections_write_post(struct core *of, int node, struct writer *w)
+{
+        return false;
+}
+void core_connections_read_post(int node, struct reader *r)
+{
 }
 enum node_state node_is_online(const struct cluster *c, uint8_t node, instant now, char *text, size_t size);
 enum node_state node_is_online(const struct cluster *c, uint8_t node, instant now, char *text, size_t size)
