@@ -110,8 +110,10 @@ void config_print(const struct config *c, FILE *to)
         const char *arbiter = config_arbiter_type_name(c->arbiter.type);
 
         print_section(c, "cluster", NULL, c->cluster, c, to);
+        /* config_renumber_nodes() leaves a nameless entry in place of a node that has been removed. */
         for (size_t i = 0; i < c->node_count; i++)
-                print_node(c, &c->node[i], to);
+                if (c->node[i].name[0])
+                        print_node(c, &c->node[i], to);
         print_section(c, "arbiter", arbiter, arbiter, &c->arbiter, to);
         if (c->watchdog.present)
                 print_section(c, "watchdog", NULL, NULL, &c->watchdog, to);

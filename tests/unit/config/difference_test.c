@@ -267,6 +267,20 @@ static void saved_configuration_is_identical(void **state)
         }
 }
 
+static void configuration_is_saved_after_the_removal_of_a_node(void **state)
+{
+        struct config *c = parsed(ALL);
+        const uint32_t ids[] = {c->node[1].id, 12345, c->node[0].id};
+
+        assert_int_equal(config_renumber_nodes(c, ids, ARRAY_SIZE(ids)), 0);
+        char *text = config_reparsable_text(c);
+        struct config *back = parsed(text);
+        assert_string_equal(back->text, c->text);
+        free(text);
+        config_free(back);
+        config_free(c);
+}
+
 #define TIMED(timeout)                                                                                       \
         CLUSTER NODES GROUP "check tcp { address = 10.0.0.9  port = 1 " timeout "} director d {"             \
                             "pool p { real 10.1.0.1:80 { } check tcp { " timeout                             \
@@ -369,6 +383,7 @@ int main(void)
                 cmocka_unit_test(each_change_is_reported_in_one_line),
                 cmocka_unit_test(naming_the_default_times_is_a_change),
                 cmocka_unit_test(saved_configuration_is_identical),
+                cmocka_unit_test(configuration_is_saved_after_the_removal_of_a_node),
                 cmocka_unit_test(default_timeout_is_saved_and_has_the_same_digest),
                 cmocka_unit_test(change_that_needs_a_restart_is_refused),
                 cmocka_unit_test(secrets_are_masked),
