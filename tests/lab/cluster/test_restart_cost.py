@@ -70,6 +70,7 @@ def test_the_restart_time_survives_a_restart_of_haven(lab, cluster):
     wait_limit(c, 5)
 
 
+@pytest.mark.timing
 def test_repeated_pauses_raise_the_timeout_and_a_warning(lab, cluster):
     c = make(lab, cluster, "freeze-timeout = 0s", "7s")
     c.start()
