@@ -394,7 +394,7 @@ const struct command cli_commands[] = {
          "drops by default, --open prints the rules or commands that admit the other nodes.\n"
          "Does not require havend.\n\n"
          "  haven firewall | nft -f -\n"
-         "  haven firewall --open nftables | tee -a /etc/nftables.conf | nft -f -\n"
+         "  haven firewall --open nftables | nft -f -\n"
          "  haven firewall --open ufw | sh\n"
          "  haven firewall -n beta new.conf\n"
          "  haven firewall --remove | nft -f -\n",
