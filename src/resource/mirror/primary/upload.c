@@ -168,8 +168,10 @@ bool upload_read_file(struct scan *l, int fd, const char *dir, const char *name,
         struct upload_state *u = &f->upload;
         bool unsettled = has_writer || ns_since_change(st) < SETTLE_NS;
         if (unsettled || u->inode != st->st_ino || u->ctime != ctime) {
-                if (!filling &&
-                    busy_files_record_deferral(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC), size))
+                if (filling) /* This wait does not make the file overdue if a later read is disturbed. */
+                        busy_files_remove(l->busy_files, dir, name);
+                else if (busy_files_record_deferral(l->busy_files, dir, name, clock_now_ns(CLOCK_MONOTONIC),
+                                                    size))
                         return false;
                 *u = (struct upload_state){.inode = st->st_ino, .ctime = ctime};
         }

@@ -122,6 +122,13 @@ bool busy_files_in_cooldown(const struct busy_files *b, const char *dir, const c
         return f && now_ns < f->cooldown_until_ns;
 }
 
+bool busy_files_expects_data(const struct busy_files *b, const char *dir, const char *name, int64_t now_ns)
+{
+        const struct busy_file *f = find_file(b, dir, name);
+
+        return f && now_ns < f->fill.until_ns;
+}
+
 void busy_files_end_cooldowns(struct busy_files *b)
 {
         for (struct busy_file *f = NULL; (f = busy_files_next(b, f));)
@@ -175,7 +182,8 @@ void busy_files_scan_end(struct busy_files *b)
                 next = LIST_NEXT(f, in_table);
                 if (f->stale)
                         f->pending = PENDING_NONE;
-                if (!f->pending && f->used_ns < idle && f->cooldown_until_ns < idle)
+                if (!f->pending && f->used_ns < idle && f->cooldown_until_ns < idle &&
+                    f->fill.until_ns < idle)
                         remove_file(f);
         }
 }

@@ -63,6 +63,8 @@ void busy_files_start_cooldown(struct busy_files *b, const char *dir, const char
 /* Returns true if scans must still skip this continuously changing file, because it was read only
  * recently. */
 bool busy_files_in_cooldown(const struct busy_files *b, const char *dir, const char *name, int64_t now_ns);
+/* Returns true if the file was being filled so recently that its writer has probably only paused. */
+bool busy_files_expects_data(const struct busy_files *b, const char *dir, const char *name, int64_t now_ns);
 /* Lets the next scan read all continuously changing files without waiting for their cooldown, for example
  * because the writers may have stopped. */
 void busy_files_end_cooldowns(struct busy_files *b);

@@ -590,7 +590,9 @@ enum content_result content_read_without_snapshot(struct scan *l, struct scan_ta
                                 : !is_small ? read_large_file(l, t)
                                             : read_stable_file(l, t);
         int64_t took = clock_now_ns(CLOCK_MONOTONIC) - now;
-        if (r == CONTENT_OK && t->ctime == 0 && (grown || took > SLOW_READ_NS))
+        /* In a cooldown, the next write would count as lag instead of continuing the upload. */
+        if (r == CONTENT_OK && t->ctime == 0 && (grown || took > SLOW_READ_NS) &&
+            !busy_files_expects_data(l->busy_files, t->dir, t->name, now))
                 busy_files_start_cooldown(l->busy_files, t->dir, t->name, now + took, took);
         else if (r == CONTENT_OK)
                 busy_files_remove(l->busy_files, t->dir, t->name);

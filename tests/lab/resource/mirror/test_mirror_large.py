@@ -123,16 +123,29 @@ def test_an_index_does_not_arrive_before_the_file_that_it_names(cluster, size):
     s.sh("beta", "test -s $(cat current)")
 
 
-# Fills 200 MiB at about 3 MB/s, and meanwhile rewrites an existing file.
+# Fills 200 MiB at about 3 MB/s, and meanwhile rewrites an existing file. "interrupting" allocates in two steps, pauses, and continues
+# when the mirror begins to read the file.
 FILL = """import mmap, os, random, sys, time
 how, size, block = sys.argv[1], 200 << 20, os.urandom(1 << 15)
 os.chdir(sys.argv[2])
 f = os.open("film", os.O_RDWR | os.O_CREAT)
+if "interrupting" in how:
+    os.posix_fallocate(f, 0, size // 10)
+    time.sleep(0.5)
 os.posix_fallocate(f, 0, size) if "fallocate" in how else os.ftruncate(f, 1 if "append" in how else size)
-time.sleep(5 * ("late" in how))
 offsets, mapped = list(range(0, size, len(block))), mmap.mmap(f, 0)
 if "random" in how:
     random.shuffle(offsets)
+time.sleep(5 * ("late" in how))
+if "interrupting" in how:
+    counters = ["/proc/%s/io" % pid for pid in os.popen("pidof haven-mirror").read().split()]
+    read = lambda: sum(int(open(path).read().split()[1]) for path in counters)
+    before, limit = read(), time.monotonic() + 6
+    while time.monotonic() < limit:
+        if read() > before + (2 << 20):
+            os.pwrite(f, os.urandom(8), 0)
+        time.sleep(0.005)
+    assert read() < before + 2 * size, "the mirror has read the unfinished file again and again"
 for count, at in enumerate(offsets):
     if "mmap" in how:
         mapped[at:at + len(block)] = block
@@ -147,12 +160,14 @@ for count, at in enumerate(offsets):
 """
 
 
-@pytest.mark.parametrize("how", ["append-limited", "ftruncate", "fallocate-random-late-limited", "ftruncate-mmap", "fallocate-mmap-random"])
+@pytest.mark.parametrize("how", ["append-limited", "ftruncate", "fallocate-random-late-limited", "fallocate-random-interrupting-limited",
+                                 "ftruncate-mmap", "fallocate-mmap-random"])
 def test_an_unfinished_file_does_not_prevent_a_failover(cluster, how):
     s = Site(cluster, settings="rate = 300K" if "limited" in how else "")
     s.wait_replicated("alpha", time.monotonic())
     writer = s.c.machine("alpha").start("fill", "python3", "-c", FILL, how, WWW)
-    wait_for(lambda: "block 2600" in writer.output(), PATIENCE, writer.output)
+    wait_for(lambda: "block 2600" in writer.output() or not writer.alive(), PATIENCE, writer.output)
+    assert writer.alive(), writer.output()
     assert "is not ready" not in s.text("beta") and "exceeds" not in s.text("beta")
     s.c.power_cut("alpha")
     s.c.wait_group("site", "beta")
