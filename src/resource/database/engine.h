@@ -230,6 +230,8 @@ void data_set_status(struct data_context *d, const char *format, ...) __attribut
 /* Like data_set_status(), and returns DATA_STEP_FAILED. */
 enum data_step_result data_fail_step(struct data_context *d, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
+/* Like data_fail_step(), for the negative errno with which the state file could not be written. */
+enum data_step_result data_fail_state_write(struct data_context *d, int error);
 /* Sets the message of the warning `kind`, or clears it if `text` is "". Warnings are reset in each main loop
  * iteration, so the engine must repeat one for as long as it applies. The text is sanitized. */
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text);

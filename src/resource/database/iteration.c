@@ -59,6 +59,12 @@ enum data_step_result data_fail_step(struct data_context *d, const char *format,
         return DATA_STEP_FAILED;
 }
 
+enum data_step_result data_fail_state_write(struct data_context *d, int error)
+{
+        return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
+                              data_error_text(-error));
+}
+
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text)
 {
         text_copy(d->observed.warning[kind], DATA_WARNING_SIZE, text);
@@ -371,8 +377,7 @@ static enum data_step_result step_as_replica(struct data_context *d)
                  * replica must not follow a new primary before that is on disk (replication rule K8). */
                 if (r != 0) {
                         text_copy(m->followed, sizeof(m->followed), before);
-                        return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
-                                              data_error_text(-r));
+                        return data_fail_state_write(d, r);
                 }
         }
         return run_as_replica(d);

@@ -242,7 +242,7 @@ static enum data_step_result run_adopt_step(struct data_context *d)
                 current_op.acted = step == DATA_STEP_DONE;
                 if (current_op.acted)
                         d->engine->step_to_shutdown(d);
-        } else if (engine->get_server_pid(d) != 0) {
+        } else if (d->inspection.pid != 0) {
                 d->engine->step_to_shutdown(d);
         } else {
                 step = engine->adopt(d);
@@ -429,7 +429,7 @@ enum data_step_result data_operation_step(struct data_context *d,
         enum data_step_result step = run_operation_step(d, usual_step);
         data_pause_after_step(d, step);
         data_disk_warn_of_kept_copies(d);
-        report.pid = (uint32_t)engine->get_server_pid(d);
+        report.pid = (uint32_t)d->inspection.pid;
         send_operation_report(d);
         return step;
 }

@@ -24,8 +24,6 @@ enum data_replay_state {
  * which has run earlier in the same loop iteration. A function that fails or refuses sets the status text
  * with data_set_status(). */
 struct data_operations {
-        /* Returns the server's process ID, or 0 if it is not running. */
-        pid_t (*get_server_pid)(struct data_context *d);
         enum data_replay_state (*get_replay_state)(struct data_context *d);
         /* Returns the value of d->observed.settled, and updates d->observed.position to go with it. NULL if the
          * engine's replicas cannot replicate from each other. */

@@ -24,8 +24,7 @@ bool data_replacement_invalidate(struct data_context *d)
         int r = data_invalidate_replica(d);
 
         if (r != 0)
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
+                (void)data_fail_state_write(d, r);
         return r == 0;
 }
 

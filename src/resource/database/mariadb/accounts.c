@@ -24,11 +24,6 @@
 #define PASSWORD_HASH_SIZE       42
 #define HOSTS_PER_ACCOUNT_MAX    2
 
-#define ERROR_ACCESS_DENIED       1045
-#define ERROR_HOST_BLOCKED        1129
-#define ERROR_HOST_NOT_ALLOWED    1130
-#define ERROR_PREVENTED_BY_OPTION 1290
-
 /* Bits of "access" in mysql.global_priv. */
 #define PRIV_REPLICATION_SLAVE (UINT64_C(1) << 19)
 #define PRIV_SLAVE_MONITOR     (UINT64_C(1) << 38)
@@ -157,7 +152,7 @@ static bool create_user(const struct account_repair_context *p, const char *user
                     m, "create or replace user '%s'@'%s' identified by password '%s' require %s account %s",
                     user, host, p->hash, tls ? "ssl" : "none", locked ? "lock" : "unlock"))
                 return true;
-        return m->sql_code == ERROR_PREVENTED_BY_OPTION &&
+        return m->sql_code == ER_OPTION_PREVENTS_STATEMENT &&
                maria_execute(
                        m,
                        "replace into mysql.global_priv values ('%s', '%s', json_object('access', 0, 'plugin',"
@@ -386,7 +381,7 @@ bool maria_accounts_allow_acks_only_from(struct data_context *d, uint8_t node)
  * "message: ". The text after that contains 'USER'@'HOST' or 'HOST', whatever the server's language is. */
 static bool parse_host_from_error(unsigned code, const char *message, char host[static MARIA_HOST_SIZE])
 {
-        const char *at = strstr(message, "message: "), *before = code == ERROR_ACCESS_DENIED ? "'@'" : "'";
+        const char *at = strstr(message, "message: "), *before = code == ER_ACCESS_DENIED_ERROR ? "'@'" : "'";
 
         if (at == NULL || (at = strstr(at, before)) == NULL)
                 return false;
@@ -408,9 +403,9 @@ void maria_accounts_handle_refusal(struct data_context *d, uint8_t node, unsigne
 
         /* The server blocks a host after max_connect_errors interrupted connections, for example from TCP
          * health checks. */
-        if (code == ERROR_HOST_BLOCKED)
+        if (code == ER_HOST_IS_BLOCKED)
                 maria_execute(m, "flush local hosts");
-        if ((code != ERROR_ACCESS_DENIED && code != ERROR_HOST_NOT_ALLOWED) ||
+        if ((code != ER_ACCESS_DENIED_ERROR && code != ER_HOST_NOT_PRIVILEGED) ||
             !parse_host_from_error(code, message, host) ||
             strcmp(host, d->settings.node[node].address) == 0 || strcmp(host, source->host) == 0 ||
             strcmp(host, "localhost") == 0) {

@@ -48,6 +48,45 @@ static uint64_t finish_inspection(struct data_context *d)
         return maria_fetch_update_survivors(d);
 }
 
+/* Derives a 32-character password from the replication secret that the nodes share, because MariaDB silently
+ * truncates longer replication passwords. */
+static void derive_password(const struct data_settings *s, char password[static 33])
+{
+        static const char purpose[] = "haven mariadb";
+        uint8_t hash[16];
+
+        crypto_generichash(hash, sizeof(hash), (const uint8_t *)s->secret, strlen(s->secret),
+                           (const uint8_t *)purpose, sizeof(purpose) - 1);
+        sodium_bin2hex(password, 33, hash, sizeof(hash));
+}
+
+static struct maria_engine engine_state = {.owner = DATA_NO_NODE};
+
+static bool detect_installation(struct data_context *d, char why[static DATA_TEXT_SIZE])
+{
+        static const char *const names[] = {"mariadbd", "mysqld", NULL};
+        unsigned version;
+
+        d->engine_state = &engine_state;
+        if (!maria_find_program(&d->settings, names, engine_state.server_path, why) ||
+            maria_detect_version(&d->settings, engine_state.server_path, &version, why) != 0 ||
+            maria_config_read(&d->settings, &engine_state.config, why) != 0)
+                return false;
+        engine_state.config.version = version;
+        return true;
+}
+
+static bool prepare_engine(struct data_context *d, char why[static DATA_TEXT_SIZE])
+{
+        if (!maria_config_is_supported(&engine_state.config, why))
+                return false;
+        derive_password(&d->settings, engine_state.password);
+        data_state_path(&d->settings, "mariadb.log", engine_state.log_path, sizeof(engine_state.log_path));
+        data_state_path(&d->settings, "mariadb.cnf", engine_state.options_path,
+                        sizeof(engine_state.options_path));
+        return true;
+}
+
 const struct maria_flavor maria_flavor = {
         .name = "MariaDB",
         .source = "master",
@@ -76,6 +115,8 @@ const struct maria_flavor maria_flavor = {
                          " @@global.have_ssl = 'YES', @@global.port",
         .settings_sql = MARIA_SETTINGS_SQL,
         .binlog_filter_sql = "show master status",
+        .detect_installation = detect_installation,
+        .prepare_engine = prepare_engine,
         .accept_installation = accept_installation,
         .option_groups = (char *const[4]){"--mariadbd"},
         .default_binlog = "haven-bin",
@@ -111,60 +152,6 @@ const struct maria_flavor maria_flavor = {
         .accept_restored_data = maria_accept_restored_data,
 };
 
-/* Derives a 32-character password from the replication secret that the nodes share, because MariaDB silently
- * truncates longer replication passwords. */
-static void derive_password(const struct data_settings *s, char password[static 33])
-{
-        static const char purpose[] = "haven mariadb";
-        uint8_t hash[16];
-
-        crypto_generichash(hash, sizeof(hash), (const uint8_t *)s->secret, strlen(s->secret),
-                           (const uint8_t *)purpose, sizeof(purpose) - 1);
-        sodium_bin2hex(password, 33, hash, sizeof(hash));
-}
-
-static struct maria_engine engine_state = {.owner = DATA_NO_NODE};
-
-static bool detect_installation(struct data_context *d, char why[static DATA_TEXT_SIZE])
-{
-        static const char *const names[] = {"mariadbd", "mysqld", NULL};
-        unsigned version;
-
-        d->engine_state = &engine_state;
-        if (!maria_find_program(&d->settings, names, engine_state.server_path, why) ||
-            maria_detect_version(&d->settings, engine_state.server_path, &version, why) != 0 ||
-            maria_config_read(&d->settings, &engine_state.config, why) != 0)
-                return false;
-        engine_state.config.version = version;
-        return true;
-}
-
-static void check_config(struct data_context *d)
-{
-        char why[DATA_TEXT_SIZE];
-
-        if (detect_installation(d, why))
-                maria_print_compatibility(d);
-        else
-                printf("incompatible: %s\n", text_sanitize(why));
-}
-
-static bool prepare_engine(struct data_context *d, char why[static DATA_TEXT_SIZE])
-{
-        if (!detect_installation(d, why) || !maria_config_is_supported(&engine_state.config, why))
-                return false;
-        derive_password(&d->settings, engine_state.password);
-        data_state_path(&d->settings, "mariadb.log", engine_state.log_path, sizeof(engine_state.log_path));
-        data_state_path(&d->settings, "mariadb.cnf", engine_state.options_path,
-                        sizeof(engine_state.options_path));
-        return true;
-}
-
-static int engine_init(struct data_context *d)
-{
-        return maria_init(d, prepare_engine);
-}
-
 static const struct data_role_phases phases = {
         .start_as_primary = maria_start_as_primary,
         .promote = maria_promote,
@@ -179,14 +166,14 @@ static const struct data_role_phases phases = {
 const struct data_engine data_engine = {
         .name = "mariadb",
         .sync_set_max = 2,
-        .init = engine_init,
+        .init = maria_init,
         .inspect = maria_inspect,
         .phases = &phases,
         .step_to_shutdown = maria_step_to_shutdown,
         .probe = maria_probe_server,
         .kill_blocking_sessions = maria_kill_blocking_sessions,
         .end_client_sessions = maria_end_client_sessions,
-        .check_config = check_config,
+        .check_config = maria_print_compatibility,
         .write_trial_config = maria_write_trial_options,
         .operations = &maria_operations,
 };

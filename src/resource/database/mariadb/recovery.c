@@ -12,10 +12,8 @@
  * and data from outside the group need not have a binary log, so they do not count as crashed. */
 static bool may_have_crashed(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
-
         return maria_data_belongs_to_group(s) && !maria_clone_needs_position(s) &&
-               !data_file_may_exist(maria_private_path(s, MARIA_STOPPED_MARKER, path));
+               !data_file_may_exist(MARIA_PRIVATE_PATH(s, MARIA_STOPPED_MARKER));
 }
 
 void maria_read_binlog_end(struct data_context *d)
@@ -37,9 +35,9 @@ void maria_read_binlog_end(struct data_context *d)
 bool maria_update_recovery_id(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char id[MARIA_RECOVERY_ID_SIZE], path[MARIA_PATH_SIZE];
+        char id[MARIA_RECOVERY_ID_SIZE];
         bool crashed = maria_has_crashed_tables(&d->settings);
-        bool restored = data_file_may_exist(maria_private_path(&d->settings, MARIA_RESTORED_MARKER, path));
+        bool restored = data_file_may_exist(MARIA_PRIVATE_PATH(&d->settings, MARIA_RESTORED_MARKER));
         bool outside = maria_has_run_outside(&d->settings);
 
         /* After a file error, data_role_enter_epoch() refuses the promotion. */

@@ -89,11 +89,7 @@ static void start_job(struct data_context *d)
                 record_failure(why);
                 return;
         }
-        o.argc = o.used = 0;
-        maria_cmdline_add(&o, "/bin/sh");
-        maria_cmdline_add(&o, "-c");
-        maria_cmdline_add(&o, "\"$@\" && sync -f \"$0\"");
-        maria_cmdline_add(&o, "%s", d->settings.data);
+        maria_cmdline_begin_script(&o, d->settings.data, "\"$@\" && sync -f \"$0\"");
         maria_cmdline_add(&o, "%s", program);
         maria_cmdline_add(&o, "--no-defaults");
         maria_cmdline_add(&o, "--socket=%s", maria_get_engine(d)->config.socket);

@@ -57,22 +57,10 @@ static enum data_step_result start_stage(struct data_context *d, enum stage stag
         return step;
 }
 
-/* Begins a command line that runs `script` with MARIA_PRIVATE_DIR as $0. */
-static void begin_script(const struct data_context *d, struct maria_cmdline *o, const char *script)
-{
-        o->argc = o->used = 0;
-        maria_cmdline_add(o, "/bin/sh");
-        maria_cmdline_add(o, "-c");
-        maria_cmdline_add(o, "%s", script);
-        maria_cmdline_add(o, "%s/" MARIA_PRIVATE_DIR, d->settings.data);
-}
-
 /* Nothing of the scratch server has to survive a crash. STAGE_SYNC writes the copy to disk. */
 static bool add_scratch_server(struct data_context *d, struct maria_cmdline *o)
 {
-        char path[MARIA_PATH_SIZE];
-
-        if (!mysqld_add_scratch_command(d, o, maria_private_path(&d->settings, SCRATCH_DIRECTORY, path)))
+        if (!mysqld_add_scratch_command(d, o, MARIA_PRIVATE_PATH(&d->settings, SCRATCH_DIRECTORY)))
                 return false;
         maria_cmdline_add(o, "--innodb-flush-method=nosync");
         maria_cmdline_add(o, "--innodb-flush-log-at-trx-commit=0");
@@ -83,10 +71,8 @@ static bool add_scratch_server(struct data_context *d, struct maria_cmdline *o)
 /* The scratch server of an earlier haven-data process could otherwise write into the new copy. */
 static bool kill_stray_scratch_server(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE];
         bool hidden = false;
-        pid_t pid = maria_find_data_lock_holder(maria_private_path(&d->settings, SCRATCH_DIRECTORY, path),
-                                                &hidden);
+        pid_t pid = maria_find_data_lock_holder(MARIA_PRIVATE_PATH(&d->settings, SCRATCH_DIRECTORY), &hidden);
 
         if (pid > 0)
                 kill(pid, SIGKILL);
@@ -98,16 +84,15 @@ enum data_step_result mysqld_begin_copy(struct data_context *d)
 {
         static struct maria_cmdline o;
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE];
 
         maria_close(&copy.sql);
         if (kill_stray_scratch_server(d))
                 return DATA_STEP_PENDING;
-        (void)mkdir(maria_private_path(&d->settings, "", path), 0700);
+        (void)mkdir(MARIA_PRIVATE_PATH(&d->settings, ""), 0700);
         m->old_data_redundant = mysqld_preserve_diverged_transactions(d);
-        begin_script(d, &o,
-                     "cd \"$0\" && rm -rf --one-file-system before new " SCRATCH_DIRECTORY " " SCRATCH_SOCKET
-                     ".lock && exec \"$@\"");
+        maria_cmdline_begin_script(&o, MARIA_PRIVATE_PATH(&d->settings, ""),
+                                   "cd \"$0\" && rm -rf --one-file-system before new " SCRATCH_DIRECTORY
+                                   " " SCRATCH_SOCKET ".lock && exec \"$@\"");
         if (!maria_preserve_old_data(d) || !add_scratch_server(d, &o))
                 return DATA_STEP_FAILED;
         maria_cmdline_add(&o, "--initialize-insecure");
@@ -122,13 +107,12 @@ enum data_step_result mysqld_begin_copy(struct data_context *d)
 static enum data_step_result start_scratch_server(struct data_context *d)
 {
         static struct maria_cmdline o;
-        char path[MARIA_PATH_SIZE];
 
         o.argc = o.used = 0;
         data_job_clear(d);
         if (!add_scratch_server(d, &o))
                 return DATA_STEP_FAILED;
-        maria_cmdline_add(&o, "--socket=%s", maria_private_path(&d->settings, SCRATCH_SOCKET, path));
+        maria_cmdline_add(&o, "--socket=%s", MARIA_PRIVATE_PATH(&d->settings, SCRATCH_SOCKET));
         maria_cmdline_add(&o, "--plugin-load=mysql_clone.so");
         maria_cmdline_add(&o, "--clone-valid-donor-list=%s:%u",
                           d->settings.node[d->replacement.source].address,
@@ -150,10 +134,10 @@ static void end_transfer(struct data_context *d, const char *error)
 /* Does nothing while the scratch server is still starting. */
 static void send_clone_statement(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE], directory[2 * MARIA_PATH_SIZE + 4], statement[sizeof(directory) + 256];
+        char directory[2 * MARIA_PATH_SIZE + 4], statement[sizeof(directory) + 256];
         unsigned seconds = DATA_TIMEOUT_MS / 1000;
 
-        maria_quote(maria_private_path(&d->settings, "new", path), '\'', directory, sizeof(directory));
+        maria_quote(MARIA_PRIVATE_PATH(&d->settings, "new"), '\'', directory, sizeof(directory));
         size_t n = text_format(statement, sizeof(statement),
                                "clone instance from '" MYSQLD_CLONE_USER
                                "'@'%s':%u identified by '%s' data directory %s require ssl",
@@ -169,7 +153,7 @@ static void send_clone_statement(struct data_context *d)
         mysql_options(copy.sql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
         mysql_options(copy.sql, MYSQL_INIT_COMMAND, mysqld_get_engine(d)->primary.charsets_sql);
         if (mysql_real_connect(copy.sql, NULL, "root", NULL, NULL, 0,
-                               maria_private_path(&d->settings, SCRATCH_SOCKET, path), 0) == NULL ||
+                               MARIA_PRIVATE_PATH(&d->settings, SCRATCH_SOCKET), 0) == NULL ||
             mysql_send_query(copy.sql, statement, n) != 0)
                 maria_close(&copy.sql);
 }
@@ -177,11 +161,11 @@ static void send_clone_statement(struct data_context *d)
 /* Keeps the scratch server, which takes far longer to create than a small copy takes. */
 static void wait_for_turn(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE];
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, "new");
 
         maria_close(&copy.sql);
         /* The plugin refuses a directory that exists. */
-        (void)maria_dir_clear(maria_private_path(&d->settings, "new", path));
+        (void)maria_dir_clear(path);
         rmdir(path);
         copy.next_attempt = data_now_ms() + BUSY_RETRY_MS;
         data_set_status(d, "waiting to take a full copy of the data until %s has finished another copy",
@@ -204,17 +188,14 @@ static void read_result(struct data_context *d)
 
 static void poll_transfer(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE];
-
         if (poll(&(struct pollfd){.fd = (int)mysql_get_socket(copy.sql), .events = POLLIN}, 1, 0) > 0) {
                 read_result(d);
         } else if (data_now_ms() >= copy.next_progress) {
                 copy.next_progress = data_now_ms() + PROGRESS_INTERVAL_MS;
-                data_set_status(d, "taking a full copy of the data from %s: %llu MB received",
-                                data_primary_name(d),
-                                (unsigned long long)maria_dir_size(
-                                        maria_private_path(&d->settings, "new", path), NULL) /
-                                        1000000);
+                data_set_status(
+                        d, "taking a full copy of the data from %s: %llu MB received", data_primary_name(d),
+                        (unsigned long long)maria_dir_size(MARIA_PRIVATE_PATH(&d->settings, "new"), NULL) /
+                                1000000);
         }
 }
 
@@ -261,12 +242,12 @@ static bool would_fit_without_old_data(const struct data_settings *s)
 /* Replaces the old data with nothing, which is safe against a crash. The next attempt deletes that data. */
 static enum data_step_result make_room(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE];
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, "new");
 
-        if (maria_dir_clear(maria_private_path(&d->settings, "new", path)) != 0 ||
-            (mkdir(path, 0700) == -1 && errno != EEXIST) || maria_install_new_data(d, "before") != 0)
+        if (maria_dir_clear(path) != 0 || (mkdir(path, 0700) == -1 && errno != EEXIST) ||
+            maria_install_new_data(d, "before") != 0)
                 return DATA_STEP_FAILED;
-        unlink(maria_private_path(&d->settings, "group", path));
+        unlink(MARIA_PRIVATE_PATH(&d->settings, "group"));
         data_replacement_finish(d);
         maria_mark_old_data_redundant(&d->settings);
         data_log_event(d, "deleting the old data on this replica to make room for a new copy");
@@ -276,7 +257,6 @@ static enum data_step_result make_room(struct data_context *d)
 static enum data_step_result report_failure(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE];
         const char *logged = strstr(d->job.output_tail, "[ERROR] ");
         const char *why = copy.error[0] != '\0'           ? copy.error
                           : logged != NULL                ? logged
@@ -289,8 +269,8 @@ static enum data_step_result report_failure(struct data_context *d)
         bool old_data_is_in_the_way =
                 copy.lacks_space && !d->empty && would_fit_without_old_data(&d->settings);
         /* There may be no further attempt, if this one was part of a rebuild. */
-        (void)maria_dir_clear(maria_private_path(&d->settings, SCRATCH_DIRECTORY, path));
-        (void)maria_dir_clear(maria_private_path(&d->settings, "new", path));
+        (void)maria_dir_clear(MARIA_PRIVATE_PATH(&d->settings, SCRATCH_DIRECTORY));
+        (void)maria_dir_clear(MARIA_PRIVATE_PATH(&d->settings, "new"));
         if (!old_data_is_in_the_way)
                 return DATA_STEP_FAILED;
         if (d->desired.owner == d->replacement.source &&
@@ -305,9 +285,10 @@ static enum data_step_result start_sync(struct data_context *d)
 {
         static struct maria_cmdline o;
 
-        begin_script(d, &o,
-                     "cd \"$0\" && rm -rf --one-file-system " SCRATCH_DIRECTORY " " SCRATCH_SOCKET
-                     " " SCRATCH_SOCKET ".lock && : >" MYSQLD_NEW_COPY_MARKER " && exec sync -f new");
+        maria_cmdline_begin_script(&o, MARIA_PRIVATE_PATH(&d->settings, ""),
+                                   "cd \"$0\" && rm -rf --one-file-system " SCRATCH_DIRECTORY
+                                   " " SCRATCH_SOCKET " " SCRATCH_SOCKET ".lock && : >" MYSQLD_NEW_COPY_MARKER
+                                   " && exec sync -f new");
         return start_stage(d, STAGE_SYNC, o.argv);
 }
 

@@ -103,11 +103,7 @@ char *const *mysqld_build_validation_command(const struct data_context *d)
         const struct maria_engine *m = d->engine_state;
         char program[DATA_PATH_SIZE], why[DATA_TEXT_SIZE];
 
-        o.argc = o.used = 0;
-        maria_cmdline_add(&o, "/bin/sh");
-        maria_cmdline_add(&o, "-c");
-        maria_cmdline_add(&o, "%s", script);
-        maria_cmdline_add(&o, "sh");
+        maria_cmdline_begin_script(&o, "sh", script);
         maria_cmdline_add(&o, "%s", m->server_path);
         maria_cmdline_add(&o, "%s",
                           maria_find_program(&d->settings, names, program, why) ? program : names[0]);

@@ -170,10 +170,9 @@ void mysqld_print_changes(struct data_context *d, const struct maria_file_option
 {
         static struct maria_cmdline o;
         struct mysqld_persisted persisted;
-        char path[MARIA_PATH_SIZE];
+        const char *path = PATH_FORMAT("%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
 
         mysqld_build_command_line(d, &o, false, false);
-        text_format(path, sizeof(path), "%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
         if (mysqld_persisted_examine(path, o.argv + 1, false, &persisted) == 0 &&
             persisted.overriding[0] != '\0')
                 printf("haven removes these variables from %s, because they would override its options: %s\n",

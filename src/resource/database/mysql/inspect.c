@@ -17,10 +17,9 @@ struct gtid_set mysqld_position_of(const struct mysqld_gtids *s)
 void mysqld_read_on_disk_state(struct data_context *d)
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
-        char path[MARIA_PATH_SIZE];
 
-        text_format(path, sizeof(path), "%s/ibtmp1", d->settings.data); /* A clean shutdown deletes it. */
-        y->base.unclean_shutdown = data_file_may_exist(path);
+        /* A clean shutdown deletes this file. */
+        y->base.unclean_shutdown = data_file_may_exist(PATH_FORMAT("%s/ibtmp1", d->settings.data));
         y->base.on_disk_known = false;
         y->base.on_disk_position =
                 y->executed_known ? mysqld_position_of(&y->executed) : (struct gtid_set){0};

@@ -39,63 +39,6 @@ static const char settings_sql[] =
 
 static char version_group[16]; /* The option group of the server's series, such as "mysqld-8.4". */
 
-const struct maria_flavor maria_flavor = {
-        .name = "MySQL",
-        .source = "source",
-        .replica = "replica",
-        .socket_authentication = "with auth_socket",
-        .user_name_max = 32,
-        .session_sql = SESSION_SQL,
-        .local_session_sql = SESSION_SQL
-        ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0, wait_timeout = 31536000",
-        .probe_sql =
-                "select /*+ set_var(lock_wait_timeout = 1) set_var(max_execution_time = 0) set_var(sql_big_selects = on) */ 1 from mysql.engine_cost where cost_name = 'io_block_read_cost' limit 1",
-        /* A commit that cannot write the binary log does not show that in its state. */
-        .disk_full_sql =
-                "select count(*) from information_schema.processlist where state = 'Waiting for disk space'"
-                " or (state = 'waiting for handler commit' and time > 1)",
-        .replicas_sql = replicas_sql,
-        .readiness_sql =
-                "select case when @@global.transaction_read_only then 'transaction_read_only'"
-                " when @@global.offline_mode then 'offline_mode' when @@global.innodb_read_only then 'innodb_read_only'"
-                " when @@global.innodb_force_recovery > 0 then 'innodb_force_recovery' else '' end,"
-                " exists (select 1 from performance_schema.global_status where variable_name = 'Ssl_server_not_after' and variable_value <> ''),"
-                " @@global.port",
-        .settings_sql = settings_sql,
-        .accept_installation = mysqld_accept_installation,
-        .option_groups = (char *const[4]){"--show", "mysqld", "server", version_group},
-        .default_binlog = "binlog",
-        .default_event_scheduler = true,
-        .shutdown_file = "#innodb_temp",
-        /* Sending a copy releases the locks on the files that it reads, such as ibdata1. */
-        .locked_files = (const char *const[]){"ibdata1", "ibtmp1", "#ib_16384_0.dblwr", NULL},
-        .may_lose_locks = true,
-        .is_node_file = mysqld_is_node_file,
-        .find_nontransactional_tables = mysqld_find_nontransactional_tables,
-        .build_validation_command = mysqld_build_validation_command,
-        .find_conflicts = mysqld_find_conflicts,
-        .print_changes = mysqld_print_changes,
-        .shutdown_completes_commit = true,
-        .build_command_line = mysqld_build_command_line,
-        .prepare_start = mysqld_prepare_start,
-        .start_creation = mysqld_start_creation,
-        .read_on_disk_state = mysqld_read_on_disk_state,
-        .query_variables = mysqld_query_variables,
-        .query_replication = mysqld_query_replication,
-        .prepare_server = mysqld_prepare_server,
-        .start_replica_server = mysqld_start_replica_server,
-        .block_writes = mysqld_block_writes,
-        .unlock_only_account = mysqld_unlock_only_account,
-        .record_sync_start = mysqld_record_sync_start,
-        .has_reached_sync_start = mysqld_has_reached_sync_start,
-        .break_strict_deadlock = mysqld_break_strict_deadlock,
-        .build_peer_query = mysqld_build_peer_query,
-        .handle_peer_result = mysqld_handle_peer_result,
-        .begin_copy = mysqld_begin_copy,
-        .continue_copy = mysqld_continue_copy,
-        .accept_restored_data = mysqld_accept_restored_data,
-};
-
 static struct mysqld_engine engine_state = {.base.owner = DATA_NO_NODE, .primary.node = DATA_NO_NODE};
 
 /* Derives the password from the replication secret that the nodes share. It has the 32 characters that replication
@@ -130,22 +73,10 @@ static bool detect_installation(struct data_context *d, char why[static DATA_TEX
         return true;
 }
 
-static void check_config(struct data_context *d)
-{
-        char why[DATA_TEXT_SIZE];
-
-        if (detect_installation(d, why))
-                maria_print_compatibility(d);
-        else
-                printf("incompatible: %s\n", text_sanitize(why));
-}
-
 static bool prepare_engine(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
         struct maria_engine *m = &engine_state.base;
 
-        if (!detect_installation(d, why))
-                return false;
         derive_password(&d->settings, m->password);
         data_state_path(&d->settings, "mysql.log", m->log_path, sizeof(m->log_path));
         /* The distribution's AppArmor profile lets the server read the data directory, but not haven's state. */
@@ -154,10 +85,64 @@ static bool prepare_engine(struct data_context *d, char why[static DATA_TEXT_SIZ
         return true;
 }
 
-static int engine_init(struct data_context *d)
-{
-        return maria_init(d, prepare_engine);
-}
+const struct maria_flavor maria_flavor = {
+        .name = "MySQL",
+        .source = "source",
+        .replica = "replica",
+        .socket_authentication = "with auth_socket",
+        .user_name_max = 32,
+        .session_sql = SESSION_SQL,
+        .local_session_sql = SESSION_SQL
+        ", sql_log_bin = 0, sql_log_off = 1, lock_wait_timeout = 1, sql_safe_updates = 0, wait_timeout = 31536000",
+        .probe_sql =
+                "select /*+ set_var(lock_wait_timeout = 1) set_var(max_execution_time = 0) set_var(sql_big_selects = on) */ 1 from mysql.engine_cost where cost_name = 'io_block_read_cost' limit 1",
+        /* A commit that cannot write the binary log does not show that in its state. */
+        .disk_full_sql =
+                "select count(*) from information_schema.processlist where state = 'Waiting for disk space'"
+                " or (state = 'waiting for handler commit' and time > 1)",
+        .replicas_sql = replicas_sql,
+        .readiness_sql =
+                "select case when @@global.transaction_read_only then 'transaction_read_only'"
+                " when @@global.offline_mode then 'offline_mode' when @@global.innodb_read_only then 'innodb_read_only'"
+                " when @@global.innodb_force_recovery > 0 then 'innodb_force_recovery' else '' end,"
+                " exists (select 1 from performance_schema.global_status where variable_name = 'Ssl_server_not_after' and variable_value <> ''),"
+                " @@global.port",
+        .settings_sql = settings_sql,
+        .detect_installation = detect_installation,
+        .prepare_engine = prepare_engine,
+        .accept_installation = mysqld_accept_installation,
+        .option_groups = (char *const[4]){"--show", "mysqld", "server", version_group},
+        .default_binlog = "binlog",
+        .default_event_scheduler = true,
+        .shutdown_file = "#innodb_temp",
+        /* Sending a copy releases the locks on the files that it reads, such as ibdata1. */
+        .locked_files = (const char *const[]){"ibdata1", "ibtmp1", "#ib_16384_0.dblwr", NULL},
+        .may_lose_locks = true,
+        .is_node_file = mysqld_is_node_file,
+        .find_nontransactional_tables = mysqld_find_nontransactional_tables,
+        .build_validation_command = mysqld_build_validation_command,
+        .find_conflicts = mysqld_find_conflicts,
+        .print_changes = mysqld_print_changes,
+        .shutdown_completes_commit = true,
+        .build_command_line = mysqld_build_command_line,
+        .prepare_start = mysqld_prepare_start,
+        .start_creation = mysqld_start_creation,
+        .read_on_disk_state = mysqld_read_on_disk_state,
+        .query_variables = mysqld_query_variables,
+        .query_replication = mysqld_query_replication,
+        .prepare_server = mysqld_prepare_server,
+        .start_replica_server = mysqld_start_replica_server,
+        .block_writes = mysqld_block_writes,
+        .unlock_only_account = mysqld_unlock_only_account,
+        .record_sync_start = mysqld_record_sync_start,
+        .has_reached_sync_start = mysqld_has_reached_sync_start,
+        .break_strict_deadlock = mysqld_break_strict_deadlock,
+        .build_peer_query = mysqld_build_peer_query,
+        .handle_peer_result = mysqld_handle_peer_result,
+        .begin_copy = mysqld_begin_copy,
+        .continue_copy = mysqld_continue_copy,
+        .accept_restored_data = mysqld_accept_restored_data,
+};
 
 static const struct data_role_phases phases = {
         .start_as_primary = maria_start_as_primary,
@@ -173,14 +158,14 @@ static const struct data_role_phases phases = {
 const struct data_engine data_engine = {
         .name = "mysql",
         .sync_set_max = 2,
-        .init = engine_init,
+        .init = maria_init,
         .inspect = maria_inspect,
         .phases = &phases,
         .step_to_shutdown = maria_step_to_shutdown,
         .probe = maria_probe_server,
         .kill_blocking_sessions = mysqld_kill_blocking_sessions,
         .end_client_sessions = mysqld_end_client_sessions,
-        .check_config = check_config,
+        .check_config = maria_print_compatibility,
         .write_trial_config = maria_write_trial_options,
         .operations = &maria_operations,
 };

@@ -17,13 +17,12 @@
 
 static int save_file_end(struct data_context *d, const char *log, const struct binlog_divergence *surplus)
 {
-        char prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
+        char path[MARIA_PATH_SIZE];
         int r = binlog_save_diverged_events(
-                log, surplus,
-                maria_make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
+                log, surplus, maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "unreplicated"), path));
 
         if (r == 0)
-                r = file_sync(maria_private_path(&d->settings, "", prefix));
+                r = file_sync(MARIA_PRIVATE_PATH(&d->settings, ""));
         if (r == 0)
                 data_log_event(
                         d,

@@ -10,8 +10,6 @@
 #define APPLIER_IDLE_MS                                                                                      \
         3000 /* After this time, an idle applier is assumed to have reached the end of the log. */
 
-#define ERROR_DISK_FULL             1021
-#define ERROR_TABLE_FULL            1114
 #define ERROR_CANNOT_OPEN_RELAY_LOG 1872
 
 /* Returns the time since the applier last committed a transaction. */
@@ -50,7 +48,7 @@ enum data_step_result mysqld_restart_applier(struct data_context *d)
         struct maria_engine *m = &y->base;
         const struct maria_slave_status *s = &m->state.slave;
         bool lacks_space =
-                d->observed.full || s->sql_error == ERROR_DISK_FULL || s->sql_error == ERROR_TABLE_FULL;
+                d->observed.full || s->sql_error == ER_DISK_FULL || s->sql_error == ER_RECORD_FILE_FULL;
 
         (void)time_without_progress(y);
         if (s->sql_error != 0) {

@@ -112,8 +112,7 @@ static enum data_step_result create_channel(struct data_context *d)
         int r = maria_save_replica_role(d);
 
         if (r != 0)
-                return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
-                                      data_error_text(-r));
+                return data_fail_state_write(d, r);
         text_format(
                 more, sizeof(more),
                 ", source_host = '%s', source_port = %u, source_auto_position = 1, source_connect_retry = 1,"

@@ -17,9 +17,9 @@
 
 char *mysqld_events_read_disabled(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE], *list;
+        const char *path = MARIA_PRIVATE_PATH(s, DISABLED_EVENTS_FILE);
+        char *list;
 
-        maria_private_path(s, DISABLED_EVENTS_FILE, path);
         data_file_note_error(path, file_read_all(path, SSIZE_MAX, &list));
         return list;
 }
@@ -27,11 +27,11 @@ char *mysqld_events_read_disabled(const struct data_settings *s)
 /* After a failure, the next response of the primary causes another attempt. */
 void mysqld_events_save_disabled(struct data_context *d, const char *list)
 {
-        char path[MARIA_PATH_SIZE], *saved = mysqld_events_read_disabled(&d->settings);
+        char *saved = mysqld_events_read_disabled(&d->settings);
 
         if (strcmp(saved == NULL ? "" : saved, list) != 0)
-                (void)file_replace(maria_private_path(&d->settings, DISABLED_EVENTS_FILE, path), list,
-                                   strlen(list), 0600);
+                (void)file_replace(MARIA_PRIVATE_PATH(&d->settings, DISABLED_EVENTS_FILE), list, strlen(list),
+                                   0600);
         free(saved);
 }
 

@@ -17,7 +17,6 @@
 #include <unistd.h>
 
 #define FAILED_STARTS_BEFORE_COPY 2
-#define ERROR_LOCK_WAIT_TIMEOUT   1205
 #define ERROR_LOCKED_FOR_BACKUP   3857
 #define PRELOADED_LIBRARY         "/haven-preload-mysql.so"
 /* Has a second copy of that library, which AppArmor lets every program load. */
@@ -27,7 +26,7 @@ enum data_step_result mysqld_report_failure(struct data_context *d, const char *
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
 
-        y->timed_out = y->base.sql == NULL || y->base.sql_code == ERROR_LOCK_WAIT_TIMEOUT ||
+        y->timed_out = y->base.sql == NULL || y->base.sql_code == ER_LOCK_WAIT_TIMEOUT ||
                        y->base.sql_code == ERROR_LOCKED_FOR_BACKUP;
         data_set_status(d, "cannot %s: %s", action, y->base.sql_error);
         return y->timed_out ? DATA_STEP_PENDING : DATA_STEP_FAILED;
@@ -43,10 +42,9 @@ static bool remove_overriding_variables(struct data_context *d)
 {
         static struct maria_cmdline o;
         struct mysqld_persisted persisted;
-        char path[MARIA_PATH_SIZE];
+        const char *path = PATH_FORMAT("%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
 
         mysqld_build_command_line(d, &o, false, false);
-        text_format(path, sizeof(path), "%s/" MYSQLD_PERSISTED_FILE, d->settings.data);
         int r = mysqld_persisted_examine(path, o.argv + 1, true, &persisted);
         if (r != 0)
                 data_set_status(d, "cannot start the server: cannot check the persisted variables in %s: %s",
@@ -112,11 +110,9 @@ static bool sync_last_binlog(struct data_context *d)
 
 bool mysqld_prepare_start(struct data_context *d, char **ret_environment)
 {
-        char path[MARIA_PATH_SIZE];
-
         /* Data that haven has not used yet lacks its account. This saves a second start. */
         maria_get_engine(d)->account_missing |= !maria_data_belongs_to_group(&d->settings);
-        (void)mkdir(maria_private_path(&d->settings, "", path), 0700);
+        (void)mkdir(MARIA_PRIVATE_PATH(&d->settings, ""), 0700);
         *ret_environment = preload_entry();
         return sync_last_binlog(d) && remove_overriding_variables(d);
 }
@@ -128,9 +124,8 @@ bool mysqld_start_creation(struct data_context *d, const char *directory)
                 "insert into mysql.plugin values ('auth_socket', 'auth_socket.so');\n"
                 "update mysql.user set plugin = 'auth_socket', authentication_string = '', password_expired = 'N' where user = 'root';\n";
         static struct maria_cmdline o;
-        char path[MARIA_PATH_SIZE];
-        int r = file_replace(maria_private_path(&d->settings, "create.sql", path), statements,
-                             strlen(statements), 0600);
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, "create.sql");
+        int r = file_replace(path, statements, strlen(statements), 0600);
 
         if (r != 0) {
                 data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
@@ -149,11 +144,10 @@ bool mysqld_start_creation(struct data_context *d, const char *directory)
 enum data_step_result mysqld_start_replica_server(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE], why[DATA_TEXT_SIZE];
+        char why[DATA_TEXT_SIZE];
 
         if (!data_should_replicate_from_peer(d) || m->failed_starts < FAILED_STARTS_BEFORE_COPY ||
-            (!m->damaged &&
-             access(maria_private_path(&d->settings, MYSQLD_NEW_COPY_MARKER, path), F_OK) == -1))
+            (!m->damaged && access(MARIA_PRIVATE_PATH(&d->settings, MYSQLD_NEW_COPY_MARKER), F_OK) == -1))
                 return maria_start_server(d, true);
         text_copy(why, sizeof(why), d->observed.text);
         return maria_clone_from_primary(d, why);
@@ -205,7 +199,7 @@ static enum data_step_result finish_old_relay_log(struct data_context *d)
 enum data_step_result mysqld_prepare_server(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE];
+        const char *marker = MARIA_PRIVATE_PATH(&d->settings, MYSQLD_NEW_COPY_MARKER);
 
         m->transition_start = 0;
         mysqld_strict_end_lockout_if_done(d);
@@ -216,8 +210,8 @@ enum data_step_result mysqld_prepare_server(struct data_context *d)
         }
         m->failed_starts = 0;
         m->damaged = false;
-        if (access(maria_private_path(&d->settings, MYSQLD_NEW_COPY_MARKER, path), F_OK) == 0)
-                unlink(path);
+        if (access(marker, F_OK) == 0)
+                unlink(marker);
         enum data_step_result step = mysqld_accounts_reconcile(d);
         if (step == DATA_STEP_FAILED)
                 return mysqld_report_failure(d, "create haven's database accounts");

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #define STUCK_COMMIT_THRESHOLD_MS 1500
-#define ERROR_NO_SUCH_THREAD      1094
 
 static struct {
         MYSQL *sql; /* The connection that waits for the lock or holds it; NULL if there is none. */
@@ -75,7 +74,7 @@ static bool disconnect_all_clients(struct maria_engine *m)
         bool good = result != NULL;
 
         for (MYSQL_ROW row; good && (row = mysql_fetch_row(result)) != NULL;)
-                good = maria_execute(m, "kill connection %s", row[0]) || m->sql_code == ERROR_NO_SUCH_THREAD;
+                good = maria_execute(m, "kill connection %s", row[0]) || m->sql_code == ER_NO_SUCH_THREAD;
         return good;
 }
 

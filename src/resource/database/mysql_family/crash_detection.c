@@ -42,11 +42,11 @@
 
 static int create_marker_file(const struct data_settings *s, const char *name)
 {
-        char directory[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
+        const char *directory = MARIA_PRIVATE_PATH(s, ""), *path = MARIA_PRIVATE_PATH(s, name);
 
-        if (access(maria_private_path(s, name, path), F_OK) == 0)
+        if (access(path, F_OK) == 0)
                 return 0;
-        if (mkdir(maria_private_path(s, "", directory), 0700) == -1 && errno != EEXIST)
+        if (mkdir(directory, 0700) == -1 && errno != EEXIST)
                 return -errno;
         int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         if (fd == -1)
@@ -58,11 +58,9 @@ static int create_marker_file(const struct data_settings *s, const char *name)
 
 int maria_remove_private_file(const struct data_settings *s, const char *name)
 {
-        char path[MARIA_PATH_SIZE];
+        const char *path = MARIA_PRIVATE_PATH(s, name);
         /* The file may be missing because an earlier call has failed after deleting it. */
-        int r = unlink(maria_private_path(s, name, path)) == 0 || errno == ENOENT
-                        ? directory_sync_parent(path)
-                        : -errno;
+        int r = unlink(path) == 0 || errno == ENOENT ? directory_sync_parent(path) : -errno;
 
         return r == -ENOENT ? 0 : r;
 }
@@ -79,8 +77,9 @@ static const char *format_running_marker(char name[static 32])
 /* Returns true if a "running" marker from an earlier boot exists. With `remove`, deletes those markers. */
 static bool find_previous_boot_markers(const struct data_settings *s, bool remove)
 {
-        char path[MARIA_PATH_SIZE], current[32];
-        auto_closedir DIR *dir = opendir(maria_private_path(s, "", path));
+        const char *path = MARIA_PRIVATE_PATH(s, "");
+        char current[32];
+        auto_closedir DIR *dir = opendir(path);
         bool found = false;
 
         if (dir == NULL)
@@ -106,18 +105,19 @@ void maria_read_on_disk_state(struct data_context *d)
  * not fsync MyISAM tables or its replication state, even at a clean shutdown. */
 void maria_record_clean_stop(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE], stopped[MARIA_PATH_SIZE], name[32];
+        char name[32];
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, format_running_marker(name));
+        const char *stopped = MARIA_PRIVATE_PATH(&d->settings, MARIA_STOPPED_MARKER);
 
         if (maria_get_engine(d)->unclean_shutdown)
                 return;
-        int fd = open(maria_private_path(&d->settings, format_running_marker(name), path),
-                      O_RDONLY | O_CLOEXEC);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return;
         /* Without the marker "stopped", the next boot treats the shutdown as a crash. */
         if (syncfs(fd) == -1)
                 log_warning("cannot sync %s: %s", d->settings.data, strerror(errno));
-        else if (rename(path, maria_private_path(&d->settings, MARIA_STOPPED_MARKER, stopped)) == 0)
+        else if (rename(path, stopped) == 0)
                 data_file_sync_parent_or_log(stopped);
         close(fd);
 }
@@ -163,29 +163,25 @@ int maria_record_server_start(struct data_context *d)
 
 bool maria_has_crashed_tables(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
-
-        return data_file_may_exist(maria_private_path(s, CRASHED_MARKER, path));
+        return data_file_may_exist(MARIA_PRIVATE_PATH(s, CRASHED_MARKER));
 }
 
 void maria_remove_recovery_markers(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
+        const char *path = MARIA_PRIVATE_PATH(s, OUTSIDE_MARKER);
 
         find_previous_boot_markers(s, true);
-        unlink(maria_private_path(s, CRASHED_MARKER, path));
-        unlink(maria_private_path(s, MARIA_RESTORED_MARKER, path));
-        unlink(maria_private_path(s, OUTSIDE_MARKER, path));
+        unlink(MARIA_PRIVATE_PATH(s, CRASHED_MARKER));
+        unlink(MARIA_PRIVATE_PATH(s, MARIA_RESTORED_MARKER));
+        unlink(path);
         data_file_sync_parent_or_log(path); /* A marker that reappears causes at most a full copy. */
 }
 
 void maria_clear_crash_markers(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
-
-        unlink(maria_private_path(s, MARIA_LAST_RUN_FILE, path));
-        unlink(maria_private_path(s, MARIA_HISTORY_FILE, path));
-        unlink(maria_private_path(s, MARIA_SERIES_FILE, path));
+        unlink(MARIA_PRIVATE_PATH(s, MARIA_LAST_RUN_FILE));
+        unlink(MARIA_PRIVATE_PATH(s, MARIA_HISTORY_FILE));
+        unlink(MARIA_PRIVATE_PATH(s, MARIA_SERIES_FILE));
         maria_remove_recovery_markers(s);
 }
 
@@ -196,9 +192,7 @@ int maria_mark_outside_run(const struct data_settings *s)
 
 bool maria_has_run_outside(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE];
-
-        return data_file_may_exist(maria_private_path(s, OUTSIDE_MARKER, path));
+        return data_file_may_exist(MARIA_PRIVATE_PATH(s, OUTSIDE_MARKER));
 }
 
 int maria_mark_restored(const struct data_settings *s)

@@ -95,10 +95,10 @@ static void format_group_identity(const struct data_settings *s, char text[stati
 
 bool maria_data_belongs_to_group(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE], mine[128], there[128] = "";
+        char mine[128], there[128] = "";
 
         format_group_identity(s, mine);
-        return data_file_read(maria_private_path(s, "group", path), there, sizeof(there) - 1) > 0 &&
+        return data_file_read(MARIA_PRIVATE_PATH(s, "group"), there, sizeof(there) - 1) > 0 &&
                strcmp(mine, there) == 0;
 }
 
@@ -114,13 +114,6 @@ int maria_write_group_marker(const struct data_settings *s)
         format_group_identity(s, mine);
         text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR "/group", s->data);
         return file_replace(path, mine, strlen(mine), 0600);
-}
-
-const char *maria_private_path(const struct data_settings *s, const char *name,
-                               char path[static MARIA_PATH_SIZE])
-{
-        text_format(path, MARIA_PATH_SIZE, "%s/" MARIA_PRIVATE_DIR "/%s", s->data, name);
-        return path;
 }
 
 /* Each server needs its own temporary directory, because a starting server deletes all temporary tables

@@ -13,6 +13,7 @@
  * GTIDs always denote the same transaction, even if a node has been the primary twice. */
 #pragma once
 
+#include "base/path.h"
 #include "resource/database/mysql_family/config/option_files.h"
 #include "resource/database/mysql_family/config/readiness.h"
 #include "resource/database/mysql_family/directory.h"
@@ -21,6 +22,7 @@
 #include "resource/database/role.h"
 
 #include <mysql.h>
+#include <mysqld_error.h>
 
 /* haven's subdirectory of the data directory, which the server ignores. */
 #define MARIA_PRIVATE_DIR               ".haven"
@@ -52,10 +54,6 @@
 /* Intervals at which a replica asks the primary for its scheduled events and its settings. */
 #define MARIA_EVENTS_POLL_MS   5000
 #define MARIA_SETTINGS_POLL_MS 10000
-
-/* Error codes of a server that cannot use its replication state. */
-#define MARIA_ERROR_NO_MASTER_INFO 1201
-#define MARIA_ERROR_RELAY_LOG_INIT 1380
 
 /* The state of the local server's replication threads. `configured` is false if no replication source is
  * configured. */
@@ -421,8 +419,7 @@ bool maria_peer_needs_fast_poll(const struct data_context *d, uint8_t node);
  * second. An idle session does not count, because it can be left over from before the node lost power. */
 bool maria_is_any_node_not_polling(struct data_context *d);
 
-/* The engine's init(). `prepare` finds the installation, and sets the password and the paths. */
-int maria_init(struct data_context *d, bool prepare(struct data_context *d, char why[static DATA_TEXT_SIZE]));
+int maria_init(struct data_context *d); /* The engine's init(). */
 /* Starts the server (server.c). With `keep_tail`, crash recovery keeps unacknowledged transactions. */
 enum data_step_result maria_start_server(struct data_context *d, bool keep_tail);
 /* Returns true if the server has exited during its start, and this has not been reported yet. The next
@@ -598,10 +595,9 @@ bool maria_is_database_entry(const char *name);
 bool maria_data_belongs_to_group(const struct data_settings *s);
 /* Records that the data belongs to this group. Returns 0 or a negative errno. */
 int maria_write_group_marker(const struct data_settings *s);
-/* Writes the path of `name` in MARIA_PRIVATE_DIR to `path`, and returns `path`. */
-const char *maria_private_path(const struct data_settings *s, const char *name,
-                               char path[static MARIA_PATH_SIZE]);
-#define MARIA_TMPDIR_SIZE (DATA_PATH_SIZE + 48)
+/* The path of `name` in MARIA_PRIVATE_DIR, which is valid until the end of the enclosing block. */
+#define MARIA_PRIVATE_PATH(s, name) PATH_FORMAT("%s/" MARIA_PRIVATE_DIR "/%s", (s)->data, name)
+#define MARIA_TMPDIR_SIZE           (DATA_PATH_SIZE + 48)
 /* Creates a private directory for the server's temporary files, and returns "TMPDIR=..." for its environment.
  * Returns NULL if that fails; the server then uses the system's directory. The option files may specify
  * another directory. */

@@ -40,6 +40,10 @@ struct maria_flavor {
         const char *binlog_filter_sql; /* Returns the filters of the binary log; may be NULL. */
 
         /* Options and files. */
+        /* Sets d->engine_state, finds the server program, and reads its option files. */
+        bool (*detect_installation)(struct data_context *d, char why[static DATA_TEXT_SIZE]);
+        /* Then sets the password and the paths. Not called for `haven check`. */
+        bool (*prepare_engine)(struct data_context *d, char why[static DATA_TEXT_SIZE]);
         /* Returns false, with a message in `why`, unless the engine supports the program `server` and the data
          * directory. `banner` is the output of --version. */
         bool (*accept_installation)(const struct data_settings *s, const char *server, const char *banner,

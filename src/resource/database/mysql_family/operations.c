@@ -20,11 +20,6 @@
 
 static bool rebuild_has_begun;
 
-static pid_t get_server_pid(struct data_context *d)
-{
-        return maria_get_engine(d)->state.pid > 0 ? maria_get_engine(d)->state.pid : 0;
-}
-
 static enum data_replay_state get_replay_state(struct data_context *d)
 {
         const struct maria_engine *m = maria_get_engine(d);
@@ -177,7 +172,6 @@ static bool is_restored_data_usable(struct data_context *d)
 static enum data_step_result adopt_restored_data(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE];
 
         if (data_job_is_running(d))
                 return d->engine->step_to_shutdown(d);
@@ -185,7 +179,7 @@ static enum data_step_result adopt_restored_data(struct data_context *d)
                 return DATA_STEP_FAILED;
         int r = data_keep_restored(d);
         /* The data joins the group only by its promotion. As a replica, this node takes a new copy. */
-        if (r == 0 && unlink(maria_private_path(&d->settings, "group", path)) == -1 && errno != ENOENT)
+        if (r == 0 && unlink(MARIA_PRIVATE_PATH(&d->settings, "group")) == -1 && errno != ENOENT)
                 r = -errno;
         if (r == 0)
                 r = maria_clear_saved_position(d);
@@ -211,8 +205,7 @@ static enum data_step_result adopt_try_start(struct data_context *d)
         return m->state.responsive ? DATA_STEP_DONE : maria_wait_for_server(d);
 }
 
-const struct data_operations maria_operations = {.get_server_pid = get_server_pid,
-                                                 .get_replay_state = get_replay_state,
+const struct data_operations maria_operations = {.get_replay_state = get_replay_state,
                                                  .pause = pause_replay,
                                                  .resume = resume_replay,
                                                  .check_restart = check_restart,

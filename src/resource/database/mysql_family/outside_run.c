@@ -60,10 +60,8 @@ static bool is_open(const char *fingerprint)
 /* An error is ignored, because a full disk must not keep the server from running. */
 static void save_fingerprint(const struct data_settings *s, const char *fingerprint)
 {
-        char path[MARIA_PATH_SIZE];
-
         if (file_sync(s->data) == 0)
-                (void)file_replace(maria_private_path(s, MARIA_LAST_RUN_FILE, path), fingerprint,
+                (void)file_replace(MARIA_PRIVATE_PATH(s, MARIA_LAST_RUN_FILE), fingerprint,
                                    strlen(fingerprint), 0600);
 }
 
@@ -86,11 +84,11 @@ static bool was_last_shutdown_managed(struct data_context *d)
 static bool has_stopped_server_run_outside(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE], saved[FINGERPRINT_SIZE] = "", now[FINGERPRINT_SIZE];
+        char saved[FINGERPRINT_SIZE] = "", now[FINGERPRINT_SIZE];
         bool own_server_exited = m->last_run.pid != 0;
 
         bool has_data = take_fingerprint(&d->settings, now);
-        bool known = data_file_read(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path), saved,
+        bool known = data_file_read(MARIA_PRIVATE_PATH(&d->settings, MARIA_LAST_RUN_FILE), saved,
                                     sizeof(saved) - 1) > 0;
         if (data_file_error() != NULL)
                 return false;

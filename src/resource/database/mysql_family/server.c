@@ -32,12 +32,6 @@
 #define UNLOCK_WAIT_MS       200
 #define UNLOCK_TIMEOUT_MS    5000
 
-/* Errors of a server that lacks haven-data's account. ERROR_MISSING_PRIVILEGE occurs if the server admits
- * anonymous users. */
-#define ERROR_ACCESS_DENIED      1045
-#define ERROR_DENIED_NO_PASSWORD 1698
-#define ERROR_MISSING_PRIVILEGE  1227
-
 uint32_t maria_random_id(void)
 {
         uint32_t number = 0;
@@ -91,7 +85,7 @@ static bool prepare_start(struct data_context *d, bool *ret_filtered)
         return r == 0;
 }
 
-int maria_init(struct data_context *d, bool prepare(struct data_context *d, char why[static DATA_TEXT_SIZE]))
+int maria_init(struct data_context *d)
 {
         char why[DATA_TEXT_SIZE];
 
@@ -107,7 +101,7 @@ int maria_init(struct data_context *d, bool prepare(struct data_context *d, char
         /* Refuse an incompatible server now, before haven has taken control of it, so that it keeps running
          * undisturbed. For data that haven already manages, the faults that maria_is_compatible()
          * finds are only reported. */
-        if (!prepare(d, why) ||
+        if (!maria_flavor.detect_installation(d, why) || !maria_flavor.prepare_engine(d, why) ||
             (!maria_data_belongs_to_group(&d->settings) && !maria_is_compatible(d, why))) {
                 data_set_status(d, "%s", why);
                 return -ENOENT;
@@ -189,10 +183,8 @@ static bool has_finished_starting(const struct maria_engine *m)
  * not killed: crash recovery would begin again, and an interrupted upgrade can destroy the data. */
 static bool is_starting(struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE];
-
         return d->observed.role == DATA_ROLE_STARTING && !has_finished_starting(maria_get_engine(d)) &&
-               access(maria_private_path(&d->settings, MARIA_LAST_RUN_FILE, path), F_OK) == -1;
+               access(MARIA_PRIVATE_PATH(&d->settings, MARIA_LAST_RUN_FILE), F_OK) == -1;
 }
 
 enum data_step_result maria_wait_for_server(struct data_context *d)
@@ -205,8 +197,9 @@ enum data_step_result maria_wait_for_server(struct data_context *d)
                            (d->observed.role == DATA_ROLE_STARTING && !has_finished_starting(m));
         uint64_t waited = unreachable ? d->unresponsive_ms : d->stalled_ms;
 
-        if (m->sql_code == ERROR_ACCESS_DENIED || m->sql_code == ERROR_DENIED_NO_PASSWORD ||
-            m->sql_code == ERROR_MISSING_PRIVILEGE) {
+        /* The server lacks haven-data's account. The last of these errors occurs if it admits anonymous users. */
+        if (m->sql_code == ER_ACCESS_DENIED_ERROR || m->sql_code == ER_ACCESS_DENIED_NO_PASSWORD_ERROR ||
+            m->sql_code == ER_SPECIFIC_ACCESS_DENIED_ERROR) {
                 m->account_missing = true;
                 data_set_status(
                         d,
@@ -483,6 +476,15 @@ enum data_step_result maria_demote(struct data_context *d)
                         : "it does not respond to the request to become read-only");
         maria_kill_server(d);
         return DATA_STEP_PENDING;
+}
+
+void maria_cmdline_begin_script(struct maria_cmdline *o, const char *name, const char *script)
+{
+        o->argc = o->used = 0;
+        maria_cmdline_add(o, "/bin/sh");
+        maria_cmdline_add(o, "-c");
+        maria_cmdline_add(o, "%s", script);
+        maria_cmdline_add(o, "%s", name);
 }
 
 void maria_cmdline_add(struct maria_cmdline *o, const char *format, ...)

@@ -9,12 +9,6 @@
 #include <errno.h>
 #include <string.h>
 
-#define ERROR_TOO_MANY_CONNECTIONS      1040
-#define ERROR_TOO_MANY_USER_CONNECTIONS 1203
-#define ERROR_LOCK_WAIT_TIMEOUT         1205
-#define ERROR_DEADLOCK                  1213
-#define ERROR_USER_LIMIT_REACHED        1226
-
 /* Returns true if the connection to the Unix socket has failed with the errno `number`. */
 static bool is_socket_error(MYSQL *sql, int number)
 {
@@ -29,8 +23,8 @@ static bool is_server_failure(struct data_context *d, MYSQL *sql)
 {
         unsigned code = mysql_errno(sql);
 
-        if (code == 0 || code == ERROR_TOO_MANY_CONNECTIONS || code == ERROR_TOO_MANY_USER_CONNECTIONS ||
-            code == ERROR_USER_LIMIT_REACHED || code == ERROR_LOCK_WAIT_TIMEOUT || code == ERROR_DEADLOCK)
+        if (code == 0 || code == ER_CON_COUNT_ERROR || code == ER_TOO_MANY_USER_CONNECTIONS ||
+            code == ER_USER_LIMIT_REACHED || code == ER_LOCK_WAIT_TIMEOUT || code == ER_LOCK_DEADLOCK)
                 return false;
         /* Clients of the virtual IP do not need the Unix socket. */
         if (is_socket_error(sql, ENOENT) || is_socket_error(sql, EACCES))
@@ -84,7 +78,7 @@ static bool are_writes_locked(struct maria_engine *m)
         return !maria_execute(
                        m,
                        "set statement lock_wait_timeout = 0 for select 1 from mysql.global_priv limit 0 for update") &&
-               m->sql_code == ERROR_LOCK_WAIT_TIMEOUT;
+               m->sql_code == ER_LOCK_WAIT_TIMEOUT;
 }
 
 /* Returns true if a replication thread is waiting for a lock. Parallel workers also wait for each other's row

@@ -57,9 +57,9 @@ static uint64_t parse_last_lsn(const char *text, const char *key)
 /* Returns the position at which the backup with the label file `name` began, or 0. */
 static uint64_t read_label_start(const struct data_context *d, const char *name)
 {
-        char path[PG_PATH_SIZE], text[4096] = "";
+        char text[4096] = "";
 
-        (void)file_read(pg_data_path(d, name, path), text, sizeof(text) - 1);
+        (void)file_read(PG_DATA_PATH(d, name), text, sizeof(text) - 1);
         return parse_last_lsn(text, "START WAL LOCATION: ");
 }
 
@@ -67,10 +67,10 @@ static uint64_t read_label_start(const struct data_context *d, const char *name)
  * removes the file, so a directory can also have the manifest of a backup from which it was once created. */
 static bool has_current_manifest(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE], tail[MANIFEST_TAIL_BYTES + 1] = "";
+        char tail[MANIFEST_TAIL_BYTES + 1] = "";
         uint64_t checkpoint = 0, label = read_label_start(d, "backup_label");
         uint32_t state;
-        int fd = open(pg_data_path(d, MANIFEST_FILE, path), O_RDONLY | O_CLOEXEC);
+        int fd = open(PG_DATA_PATH(d, MANIFEST_FILE), O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return errno != ENOENT;
@@ -147,8 +147,8 @@ static void ignore_unless_database_entry(struct argument_list *list, const char 
 static void ignore_other_entries(const struct data_context *d, struct argument_list *list)
 {
         static const char key[] = "\"Path\": \"";
-        char path[PG_PATH_SIZE], line[2 * PG_PATH_SIZE];
-        auto_fclose FILE *manifest = file_open_stream(pg_data_path(d, MANIFEST_FILE, path));
+        char line[2 * PG_PATH_SIZE];
+        auto_fclose FILE *manifest = file_open_stream(PG_DATA_PATH(d, MANIFEST_FILE));
         auto_closedir DIR *dir = opendir(d->settings.data);
 
         while (manifest != NULL && fgets(line, sizeof(line), manifest) != NULL) {
@@ -205,9 +205,7 @@ static bool finish_verification(struct data_context *d)
 
 static bool data_file_exists(const struct data_context *d, const char *file)
 {
-        char path[PG_PATH_SIZE];
-
-        return !pg_is_file_absent(pg_data_path(d, file, path));
+        return !pg_is_file_absent(PG_DATA_PATH(d, file));
 }
 
 /* Returns the name of the recovery target parameter that is set, or NULL if there is none. */
@@ -281,7 +279,7 @@ static bool needs_recovery(const struct data_context *d)
 
 static enum data_step_result start_recovery(struct data_context *d)
 {
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE], command[PG_PATH_SIZE];
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], command[PG_PATH_SIZE];
         /* PostgreSQL requires a restore_command, even if all WAL is in pg_wal. */
         bool lacks_command = pg_read_startup_parameter(d, "restore_command", command, sizeof(command)) &&
                              command[0] == '\0';
@@ -300,9 +298,9 @@ static enum data_step_result start_recovery(struct data_context *d)
         text_format(config, sizeof(config), "--config_file=%s", pg_get_engine(d)->install.config);
         /* Remove standby.signal, which takes precedence over recovery.signal. A backup of a server under
          * haven always contains that file. */
-        (void)unlink(pg_data_path(d, "standby.signal", path));
+        (void)unlink(PG_DATA_PATH(d, "standby.signal"));
         recovery_was_requested = data_file_exists(d, RECOVERY_SIGNAL_FILE);
-        int r = recovery_was_requested ? 0 : pg_touch_file(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
+        int r = recovery_was_requested ? 0 : pg_touch_file(PG_DATA_PATH(d, RECOVERY_SIGNAL_FILE));
         if (r == 0)
                 r = data_job_start(d, RECOVERY_JOB, argv, pg_build_environment(d, false));
         if (r != 0)
@@ -357,7 +355,7 @@ static bool disable_recovery_settings(struct data_context *d)
 
 static enum data_step_result finish_recovery(struct data_context *d)
 {
-        char why[DATA_TEXT_SIZE], path[PG_PATH_SIZE];
+        char why[DATA_TEXT_SIZE];
         bool complete = d->job.status == 0 && !data_file_exists(d, RECOVERY_SIGNAL_FILE);
 
         if (!complete && find_last_log_message(d, "FATAL:  ", why)[0] == '\0' &&
@@ -366,7 +364,7 @@ static enum data_step_result finish_recovery(struct data_context *d)
         data_job_clear(d);
         pg_get_engine(d)->control.valid = false;
         if (!recovery_was_requested)
-                (void)unlink(pg_data_path(d, RECOVERY_SIGNAL_FILE, path));
+                (void)unlink(PG_DATA_PATH(d, RECOVERY_SIGNAL_FILE));
         if (!complete)
                 return data_fail_step(
                         d,

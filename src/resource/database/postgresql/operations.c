@@ -13,11 +13,6 @@
  * final only after it has been unchanged for this long. */
 #define FINAL_POSITION_MS 500
 
-static pid_t get_server_pid(struct data_context *d)
-{
-        return pg_get_engine(d)->postmaster.pid;
-}
-
 static enum data_replay_state get_replay_state(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
@@ -145,8 +140,7 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
         return true;
 }
 
-const struct data_operations pg_operations = {.get_server_pid = get_server_pid,
-                                              .get_replay_state = get_replay_state,
+const struct data_operations pg_operations = {.get_replay_state = get_replay_state,
                                               .is_settled = is_settled,
                                               .pause = pause_replay,
                                               .resume = resume_replay,

@@ -481,14 +481,13 @@ static void protect_data_of_unknown_origin(struct data_context *d)
  * if standby.signal has been created again. */
 static bool was_promoted_outside_haven(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
         uint64_t checkpoint;
         uint32_t state;
 
         if (pg_has_marker(d, PG_MARKER_PROMOTED) || pg_read_cluster_state(d, &state, &checkpoint) != 0)
                 return false;
         return pg_has_run_unmanaged(d) || ((state == PG_STATE_SHUT_DOWN || state == PG_STATE_IN_PRODUCTION) &&
-                                           pg_is_file_absent(pg_data_path(d, "backup_label", path)));
+                                           pg_is_file_absent(PG_DATA_PATH(d, "backup_label")));
 }
 
 /* A replica that has accepted writes may have lost acknowledged rows (replication rule K7). Its comparison

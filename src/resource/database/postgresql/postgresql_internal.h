@@ -505,6 +505,8 @@ const char *pg_name_list_format(const struct pg_name_list *names, char to[static
  * negative errno. */
 /* Builds the path of `file` in the data directory. */
 char *pg_data_path(const struct data_context *d, const char *file, char to[static PG_PATH_SIZE]);
+/* Likewise, in a buffer that is valid until the end of the enclosing block. */
+#define PG_DATA_PATH(d, file) pg_data_path(d, file, (char[PG_PATH_SIZE]){0})
 /* Builds the path of a sibling of the data directory, by appending "." and `suffix` to the directory's
  * path. Uses the directory of the state file if nothing can be created next to the data directory. */
 char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,

@@ -140,7 +140,6 @@ static enum data_step_result handle_start_failure(struct data_context *d)
  * evidence that the server ran as a primary outside haven's control, so a flag file records that fact. */
 static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
 {
-        char path[PG_PATH_SIZE];
         uint64_t checkpoint;
         uint32_t state;
         int r = pg_read_cluster_state(d, &state, &checkpoint);
@@ -152,7 +151,7 @@ static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
         }
         /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would
          * keep the server from fetching the WAL that it needs to start. */
-        if (data_file_may_exist(pg_data_path(d, "backup_label", path)) && data_file_error() == NULL)
+        if (data_file_may_exist(PG_DATA_PATH(d, "backup_label")) && data_file_error() == NULL)
                 pg_remove_marker(d, PG_MARKER_PROMOTED);
         bool unmanaged = pg_has_run_unmanaged(d);
         if (data_file_error() != NULL) {
@@ -198,7 +197,7 @@ static bool read_and_check_server_config(struct data_context *d)
 static bool raise_wal_level(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], path[PG_PATH_SIZE], output[256];
+        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], output[256];
         char *argv[] = {program,     "--single", "-D", d->settings.data, config, "--wal_level=replica",
                         "template1", NULL};
         struct child_run run = {
@@ -208,7 +207,7 @@ static bool raise_wal_level(struct data_context *d)
                 return true;
         text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
         text_format(config, sizeof(config), "--config_file=%s", pg->install.config);
-        if (!pg->control.in_production && pg_is_file_absent(pg_data_path(d, "standby.signal", path)) &&
+        if (!pg->control.in_production && pg_is_file_absent(PG_DATA_PATH(d, "standby.signal")) &&
             child_run(&run) == 0)
                 pg_control_read(d);
         if (pg->control.wal_minimal)
@@ -289,7 +288,6 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
  * promotion, so it is in effect from the first commit on. */
 enum data_step_result pg_start_as_primary(struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
         uint64_t checkpoint;
         uint32_t state;
 
@@ -302,9 +300,9 @@ enum data_step_result pg_start_as_primary(struct data_context *d)
                 r = file_sync(d->settings.data);
         /* Remove recovery.signal too. The promotion of a restored backup leaves it behind, and it would begin
          * another recovery. */
-        if (r == 0 && unlink(pg_data_path(d, "recovery.signal", path)) == -1 && errno != ENOENT)
+        if (r == 0 && unlink(PG_DATA_PATH(d, "recovery.signal")) == -1 && errno != ENOENT)
                 r = -errno;
-        if (r == 0 && unlink(pg_data_path(d, "standby.signal", path)) == -1 && errno != ENOENT)
+        if (r == 0 && unlink(PG_DATA_PATH(d, "standby.signal")) == -1 && errno != ENOENT)
                 r = -errno;
         if (r == 0)
                 return launch_server(d, NULL, false);

@@ -47,12 +47,6 @@ bool maria_execute(struct maria_engine *of, const char *format, ...)
         va_end(args);
         return true;
 }
-const char *maria_private_path(const struct data_settings *s, const char *name,
-                               char path[static MARIA_PATH_SIZE])
-{
-        text_format(path, MARIA_PATH_SIZE, "%s/" MARIA_PRIVATE_DIR "/%s", s->data, name);
-        return path;
-}
 bool maria_data_belongs_to_group(const struct data_settings *s)
 {
         return true;

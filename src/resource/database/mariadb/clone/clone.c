@@ -128,12 +128,10 @@ static const char *describe_job_failure(const char *message, char line[static DA
  * copy, because such a file in the existing data may hold a position from long ago. */
 static bool ensure_position_file(const struct data_settings *s)
 {
-        char new[MARIA_PATH_SIZE], name[MARIA_PATH_SIZE], name_11[MARIA_PATH_SIZE];
+        const char *name = MARIA_PRIVATE_PATH(s, "new/" BINLOG_POSITION_FILE);
 
-        maria_private_path(s, "new", new);
-        maria_private_path(s, "new/" BINLOG_POSITION_FILE, name);
-        if (rename(maria_private_path(s, "new/" BINLOG_POSITION_FILE_V11, name_11), name) == 0)
-                return file_sync(new) == 0;
+        if (rename(MARIA_PRIVATE_PATH(s, "new/" BINLOG_POSITION_FILE_V11), name) == 0)
+                return file_sync(MARIA_PRIVATE_PATH(s, "new")) == 0;
         return access(name, F_OK) == 0;
 }
 
@@ -141,9 +139,9 @@ static bool ensure_position_file(const struct data_settings *s)
 static bool read_clone_position(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE], text[GTID_TEXT_SIZE * 2] = "";
+        char text[GTID_TEXT_SIZE * 2] = "";
 
-        if (file_read(maria_private_path(&d->settings, "new/" BINLOG_POSITION_FILE, path), text,
+        if (file_read(MARIA_PRIVATE_PATH(&d->settings, "new/" BINLOG_POSITION_FILE), text,
                       sizeof(text) - 1) <= 0)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
@@ -165,7 +163,8 @@ static bool read_clone_position(struct data_context *d)
 static enum data_step_result resolve_clone_position(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE], text[GTID_TEXT_SIZE * 2], position[GTID_TEXT_SIZE];
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, "new/" BINLOG_POSITION_FILE);
+        char text[GTID_TEXT_SIZE * 2], position[GTID_TEXT_SIZE];
 
         if (m->clone_end.file[0] == '\0' && !read_clone_position(d))
                 return data_fail_step(
@@ -188,8 +187,7 @@ static enum data_step_result resolve_clone_position(struct data_context *d)
         text_format(text, sizeof(text), "%s\t%llu\t%s\n", m->clone_end.file,
                     (unsigned long long)m->clone_end.at,
                     gtid_set_format(&m->clone_end.position, position, sizeof(position)));
-        int r = file_replace(maria_private_path(&d->settings, "new/" BINLOG_POSITION_FILE, path), text,
-                             strlen(text), 0600);
+        int r = file_replace(path, text, strlen(text), 0600);
         if (r != 0)
                 data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
         return r == 0 ? DATA_STEP_DONE : DATA_STEP_FAILED;

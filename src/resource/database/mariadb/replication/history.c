@@ -59,13 +59,13 @@ void maria_history_compare(struct data_context *d)
 {
         static char saved[RECORD_SIZE], record[RECORD_SIZE];
         struct maria_engine *m = maria_get_engine(d);
-        char path[MARIA_PATH_SIZE], *forgotten;
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, MARIA_HISTORY_FILE);
+        char *forgotten;
         struct gtid missing;
 
         if (m->history.compared == NULL || !m->state.responsive)
                 return;
-        ssize_t n = file_read_text(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path), saved,
-                                   sizeof(saved));
+        ssize_t n = file_read_text(path, saved, sizeof(saved));
         if (data_file_note_error(path, n))
                 return;
         bool same_primary = strtoul(saved, &forgotten, 10) == m->primary.server_id && n > 0;
@@ -119,7 +119,7 @@ static bool query_positions(struct maria_engine *m, struct gtid_set *ret_written
 enum data_step_result maria_history_advance_slave_position(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char text[GTID_TEXT_SIZE], path[MARIA_PATH_SIZE];
+        char text[GTID_TEXT_SIZE];
         struct gtid_set written, applied;
 
         if (!query_positions(m, &written, &applied))
@@ -132,7 +132,7 @@ enum data_step_result maria_history_advance_slave_position(struct data_context *
                       gtid_history_contains(m->primary.history, written.entry[i])))
                         return DATA_STEP_PENDING;
         int r = m->state.slave.configured ? 0 : maria_remove_private_file(&d->settings, MARIA_HISTORY_FILE);
-        if (data_file_note_error(maria_private_path(&d->settings, MARIA_HISTORY_FILE, path), r))
+        if (data_file_note_error(MARIA_PRIVATE_PATH(&d->settings, MARIA_HISTORY_FILE), r))
                 return DATA_STEP_PENDING;
         gtid_set_merge(&applied, &written);
         return maria_execute(m, "set global gtid_slave_pos = '%s'",

@@ -21,10 +21,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define FIRST_EVENT_OFFSET  4
-#define EMPTY_LOG_SIZE_MAX  1024 /* Maximum size of a relay log file without transactions. */
-#define ERROR_KEY_NOT_FOUND 1032
-#define ERROR_DUPLICATE_KEY 1062
+#define FIRST_EVENT_OFFSET 4
+#define EMPTY_LOG_SIZE_MAX 1024 /* Maximum size of a relay log file without transactions. */
 
 /* State of the search through the relay log for the first transaction that is complete and not yet
  * applied. */
@@ -265,7 +263,7 @@ bool maria_try_idempotent_mode(struct data_context *d)
         const struct maria_slave_status *s = &m->state.slave;
         char engine[32];
 
-        if (m->idempotent || (s->sql_error != ERROR_KEY_NOT_FOUND && s->sql_error != ERROR_DUPLICATE_KEY) ||
+        if (m->idempotent || (s->sql_error != ER_KEY_NOT_FOUND && s->sql_error != ER_DUP_ENTRY) ||
             !find_engine_of_failed_table(m, engine, sizeof(engine)))
                 return false;
         bool expected = strcasecmp(engine, "MEMORY") == 0 ||
@@ -344,7 +342,7 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
                     "change master to master_use_gtid = no, master_delay = 0, relay_log_file = '%s', relay_log_pos = %llu",
                     s.file, (unsigned long long)s.offset) ||
             !maria_execute(m, "start slave sql_thread")) {
-                if (m->sql_code == MARIA_ERROR_NO_MASTER_INFO || m->sql_code == MARIA_ERROR_RELAY_LOG_INIT)
+                if (m->sql_code == ER_MASTER_INFO || m->sql_code == ER_RELAY_LOG_INIT)
                         return abandon_relay_log(d, m->sql_error);
                 return data_fail_step(d, "cannot apply the relay log: %s", m->sql_error);
         }

@@ -11,7 +11,6 @@
 
 #include <string.h>
 
-#define ERROR_ACCESS_DENIED  1045 /* The primary rejects the account or password. */
 #define ERROR_TLS_CONNECTION 2026 /* The primary has no certificate, or an untrusted one. */
 /* The primary has locked the account with which this node acknowledges commits. */
 #define ERROR_ACCOUNT_LOCKED         4151
@@ -66,8 +65,7 @@ static enum data_step_result start_replication(struct data_context *d, const cha
                 return DATA_STEP_FAILED;
         int r = maria_save_replica_role(d);
         if (r != 0)
-                return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
-                                      data_error_text(-r));
+                return data_fail_state_write(d, r);
         bool stopped =
                 (!m->state.slave.io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave");
         step = stopped ? maria_history_advance_slave_position(d) : DATA_STEP_FAILED;
@@ -86,7 +84,7 @@ static enum data_step_result start_replication(struct data_context *d, const cha
                 data_set_status(d, "starting replication from %s", owner->name);
                 return DATA_STEP_PENDING;
         }
-        if (m->sql_code == MARIA_ERROR_NO_MASTER_INFO || m->sql_code == MARIA_ERROR_RELAY_LOG_INIT)
+        if (m->sql_code == ER_MASTER_INFO || m->sql_code == ER_RELAY_LOG_INIT)
                 m->relay_lost = true;
         return data_fail_step(d, "cannot replicate from %s: %s", owner->name, m->sql_error);
 }
@@ -106,13 +104,13 @@ static bool is_replication_config_current(const struct data_context *d, const ch
             strcmp(s->ca, trusted_ca(d)) != 0 || s->delay != d->desired.delay)
                 return false;
         return strcmp(s->user, user) == 0 &&
-               ((s->io_error != ERROR_ACCESS_DENIED && s->io_error != ERROR_TLS_CONNECTION) ||
+               ((s->io_error != ER_ACCESS_DENIED_ERROR && s->io_error != ERROR_TLS_CONNECTION) ||
                 data_now_ms() < m->change_master_at + RETRY_DELAY_MS);
 }
 
 /* Restarts the SQL thread, which may have stopped because of an error. Some errors are temporary, such as a
  * lack of memory. An error that persists means that the data differs from the primary's, so a full copy is
- * taken. A full disk or table (errors 1021 and 1114) never causes a copy. */
+ * taken. A full disk or table never causes a copy. */
 static enum data_step_result restart_sql_thread(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -126,7 +124,8 @@ static enum data_step_result restart_sql_thread(struct data_context *d)
         }
         if (data_now_ms() > m->sql_restarted_at + SQL_THREAD_RESTART_WINDOW_MS)
                 m->sql_restarts = 0;
-        if (m->sql_restarts >= SQL_THREAD_RESTARTS_MAX && s->sql_error != 1021 && s->sql_error != 1114) {
+        if (m->sql_restarts >= SQL_THREAD_RESTARTS_MAX && s->sql_error != ER_DISK_FULL &&
+            s->sql_error != ER_RECORD_FILE_FULL) {
                 text_format(
                         why, sizeof(why),
                         "a transaction from %s conflicts with the data on this replica (check both nodes for writes made with sql_log_bin = 0): %s",

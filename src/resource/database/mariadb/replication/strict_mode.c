@@ -21,7 +21,6 @@
 #define STUCK_COMMIT_THRESHOLD_MS 1500
 #define LOCK_QUEUE_TIMEOUT_MS     300
 #define WRITER_LOCKOUT_MAX_MS     30000
-#define ERROR_NO_SUCH_THREAD      1094
 #define AWAITING_ACK_SQL          "ifnull(state, '') like 'Waiting for semi-sync ACK%%'"
 
 static MYSQL *lockout_connection;
@@ -94,7 +93,7 @@ static void disconnect_clients(struct data_context *d)
                 d->settings.user);
 
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
-                if (!maria_execute(m, "kill connection %s", row[0]) && m->sql_code != ERROR_NO_SUCH_THREAD)
+                if (!maria_execute(m, "kill connection %s", row[0]) && m->sql_code != ER_NO_SUCH_THREAD)
                         break;
 }
 

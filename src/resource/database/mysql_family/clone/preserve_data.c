@@ -58,7 +58,7 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct binlog_divergence surplus = {0};
-        char log[BINLOG_PATH_SIZE], prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
+        char log[BINLOG_PATH_SIZE], path[MARIA_PATH_SIZE];
 
         if (m->divergence_saved)
                 return true;
@@ -76,9 +76,9 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
                 surplus = (struct binlog_divergence){0};
         r = binlog_save_diverged_events(
                 log, &surplus,
-                maria_make_unique_path(maria_private_path(&d->settings, "unreplicated", prefix), path));
+                maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "unreplicated"), path));
         if (r == 0)
-                r = file_sync(maria_private_path(&d->settings, "", prefix));
+                r = file_sync(MARIA_PRIVATE_PATH(&d->settings, ""));
         if (r != 0) {
                 data_set_status(d, "cannot save the end of the binary log to %s before crash recovery: %s",
                                 path, data_error_text(-r));
@@ -120,48 +120,47 @@ static void format_redundancy_record(struct epoch choice, char to[static DATA_TE
 
 void maria_mark_old_data_redundant(const struct data_settings *s)
 {
-        char path[MARIA_PATH_SIZE], text[DATA_TEXT_SIZE];
+        char text[DATA_TEXT_SIZE];
         struct data_persistent_state state;
 
         /* The record is valid for the choice from which the new data derives. */
         (void)data_state_load(s, &state);
         format_redundancy_record(state.choice, text);
         /* Ignore errors: without the marker file, the old data is kept instead of deleted. */
-        (void)file_replace(maria_private_path(s, OLD_DATA_REDUNDANT_FILE, path), text, strlen(text), 0600);
+        (void)file_replace(MARIA_PRIVATE_PATH(s, OLD_DATA_REDUNDANT_FILE), text, strlen(text), 0600);
 }
 
 static bool is_old_data_redundant(const struct data_context *d)
 {
-        char path[MARIA_PATH_SIZE], valid[DATA_TEXT_SIZE];
+        char valid[DATA_TEXT_SIZE];
 
         format_redundancy_record(d->desired.choice, valid);
-        return file_has_content(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path), valid,
+        return file_has_content(MARIA_PRIVATE_PATH(&d->settings, OLD_DATA_REDUNDANT_FILE), valid,
                                 strlen(valid));
 }
 
 static void remove_old_external_binlogs(const struct data_settings *s)
 {
-        char link[MARIA_PATH_SIZE], target[MARIA_PATH_SIZE] = "";
+        char target[MARIA_PATH_SIZE] = "";
 
-        if (readlink(maria_private_path(s, "before/" BINLOG_LINK_NAME, link), target, sizeof(target) - 1) >
-                    0 &&
+        if (readlink(MARIA_PRIVATE_PATH(s, "before/" BINLOG_LINK_NAME), target, sizeof(target) - 1) > 0 &&
             maria_dir_clear(target) == 0)
                 rmdir(target);
 }
 
 bool maria_preserve_old_data(struct data_context *d)
 {
-        char before[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE], path[MARIA_PATH_SIZE];
+        const char *before = MARIA_PRIVATE_PATH(&d->settings, "before");
+        char path[MARIA_PATH_SIZE];
 
         if (is_old_data_redundant(d)) {
                 remove_old_external_binlogs(&d->settings);
                 return true;
         }
-        (void)unlink(maria_private_path(&d->settings, OLD_DATA_REDUNDANT_FILE, path));
-        if (rmdir(maria_private_path(&d->settings, "before", before)) == 0 || errno == ENOENT)
+        (void)unlink(MARIA_PRIVATE_PATH(&d->settings, OLD_DATA_REDUNDANT_FILE));
+        if (rmdir(before) == 0 || errno == ENOENT)
                 return true;
-        if (rename(before, maria_make_unique_path(maria_private_path(&d->settings, "kept", prefix), path)) ==
-            -1) {
+        if (rename(before, maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "kept"), path)) == -1) {
                 data_set_status(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
                 return false;
         }
@@ -237,11 +236,11 @@ int maria_preserve_external_logs(const struct maria_config *c, const char *prese
 
 bool maria_preserve_relay_log(struct data_context *d)
 {
-        char prefix[MARIA_PATH_SIZE], preserved[MARIA_PATH_SIZE];
+        char preserved[MARIA_PATH_SIZE];
         auto_closedir DIR *dir = opendir(d->settings.data);
         int r = dir == NULL ? -errno : 0;
 
-        maria_make_unique_path(maria_private_path(&d->settings, "relay-log", prefix), preserved);
+        maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "relay-log"), preserved);
         for (const struct dirent *e; dir != NULL && r == 0 && (e = directory_next(dir));) {
                 const char *path = PATH_FORMAT("%s/%s", preserved, e->d_name);
 

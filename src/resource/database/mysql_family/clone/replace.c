@@ -52,16 +52,15 @@ static int move_directory_entries(const char *from, const char *to)
 static int continue_data_replacement(struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
-        char state[MARIA_PATH_SIZE], before[MARIA_PATH_SIZE], new[MARIA_PATH_SIZE], word[64] = "";
+        const char *state = MARIA_PRIVATE_PATH(s, "replace"), *new = MARIA_PRIVATE_PATH(s, "new");
+        char word[64] = "";
         int r = 0;
 
-        maria_private_path(s, "replace", state);
-        maria_private_path(s, "new", new);
         ssize_t n = file_read(state, word, sizeof(word) - 1);
         if (n <= 0)
                 return n == -ENOENT || n == -ENOTDIR || access(s->data, X_OK) == -1 ? 0 : (int)n;
         if (strncmp(word, "out ", 4) == 0) {
-                maria_private_path(s, word + 4, before);
+                const char *before = MARIA_PRIVATE_PATH(s, word + 4);
                 if (mkdir(before, 0700) == -1 && errno != EEXIST)
                         return -errno;
                 r = move_directory_entries(s->data, before);
@@ -79,7 +78,7 @@ static int continue_data_replacement(struct data_context *d)
         maria_clear_crash_markers(s);
         unlink(state);
         rmdir(new);
-        return file_sync(maria_private_path(s, "", state));
+        return file_sync(MARIA_PRIVATE_PATH(s, ""));
 }
 
 int maria_clone_resume_install(struct data_context *d)
@@ -94,10 +93,11 @@ int maria_clone_resume_install(struct data_context *d)
 
 int maria_install_new_data(struct data_context *d, const char *name)
 {
-        char state[MARIA_PATH_SIZE], word[64];
+        const char *state = MARIA_PRIVATE_PATH(&d->settings, "replace");
+        char word[64];
 
         text_format(word, sizeof(word), "out %s", name);
-        int r = file_replace(maria_private_path(&d->settings, "replace", state), word, strlen(word), 0600);
+        int r = file_replace(state, word, strlen(word), 0600);
         if (r != 0)
                 data_set_status(d, "cannot write %s: %s", state, data_error_text(-r));
         return r != 0 ? r : maria_clone_resume_install(d);
@@ -154,8 +154,7 @@ static enum data_step_result start_clone(struct data_context *d, const char *why
                 return DATA_STEP_FAILED;
         int r = maria_clear_saved_position(d);
         if (r != 0)
-                return data_fail_step(d, "cannot write the state file %s: %s", d->settings.memory,
-                                      data_error_text(-r));
+                return data_fail_state_write(d, r);
         /* Stop replication before the checks below. Even if no copy can be taken, this replica must not
          * acknowledge transactions or become synchronous again. */
         if (m->state.slave.io_running && !maria_stop_io_thread(m))

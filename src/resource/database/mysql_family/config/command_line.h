@@ -17,5 +17,7 @@ struct maria_cmdline {
  * written. */
 void maria_cmdline_build(const struct data_context *d, struct maria_cmdline *o, bool keep_tail,
                          bool filtered);
+/* Begins a command line that runs `script` in a shell, with `name` as $0. */
+void maria_cmdline_begin_script(struct maria_cmdline *o, const char *name, const char *script);
 void maria_cmdline_add(struct maria_cmdline *o, const char *format, ...)
         __attribute__((format(printf, 2, 3)));

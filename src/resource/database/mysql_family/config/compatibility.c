@@ -246,8 +246,9 @@ void maria_print_compatibility(struct data_context *d)
         struct maria_conflicts conflicts = {0};
         char why[DATA_TEXT_SIZE];
 
-        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0) {
-                printf("incompatible: %s\n", why);
+        if (!maria_flavor.detect_installation(d, why) ||
+            maria_options_read(&d->settings, &maria_get_engine(d)->config, &file, why) != 0) {
+                printf("incompatible: %s\n", text_sanitize(why));
                 return;
         }
         maria_flavor.find_conflicts(d, &file, &conflicts);

@@ -62,11 +62,7 @@ static char *const *build_shell_command(const struct data_context *d, const char
         static struct maria_cmdline o;
         const struct maria_engine *m = d->engine_state;
 
-        o.argc = o.used = 0;
-        maria_cmdline_add(&o, "/bin/sh");
-        maria_cmdline_add(&o, "-c");
-        maria_cmdline_add(&o, "%s", script);
-        maria_cmdline_add(&o, "sh");
+        maria_cmdline_begin_script(&o, "sh", script);
         maria_cmdline_add(&o, "%s", program);
         maria_cmdline_add(&o, "--defaults-file=%s", m->config.file);
         if (validates) {
@@ -131,10 +127,11 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
 void maria_record_series(struct data_context *d)
 {
         unsigned long series = mysql_get_server_version(maria_get_engine(d)->sql) / 100;
-        char path[MARIA_PATH_SIZE], text[32];
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, MARIA_SERIES_FILE);
+        char text[32];
         size_t n = text_format(text, sizeof(text), "%lu.%lu\n", series / 100, series % 100);
 
-        if (!file_has_content(maria_private_path(&d->settings, MARIA_SERIES_FILE, path), text, n))
+        if (!file_has_content(path, text, n))
                 data_file_note_error(path, file_replace(path, text, n, 0600));
 }
 
@@ -143,12 +140,12 @@ bool maria_may_start_program(struct data_context *d)
         static struct stat known;
         static unsigned version;
         const char *program = maria_get_engine(d)->server_path;
-        char path[MARIA_PATH_SIZE], text[32] = "", why[DATA_TEXT_SIZE];
+        const char *path = MARIA_PRIVATE_PATH(&d->settings, MARIA_SERIES_FILE);
+        char text[32] = "", why[DATA_TEXT_SIZE];
         unsigned major, minor;
         struct stat st = {0};
 
-        (void)data_file_read(maria_private_path(&d->settings, MARIA_SERIES_FILE, path), text,
-                             sizeof(text) - 1);
+        (void)data_file_read(path, text, sizeof(text) - 1);
         if (data_file_error() != NULL) {
                 data_set_status(d, "%s", data_file_error());
                 return false;

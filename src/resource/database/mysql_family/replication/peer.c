@@ -23,9 +23,6 @@
  * server start or a key rotation, end sooner. */
 #define REFUSAL_REPORT_DELAY_MS 5000
 
-#define ERROR_ACCESS_DENIED 1045
-#define ERROR_HOST_BLOCKED  1129
-
 enum { PEER_DISCONNECTED, PEER_CONNECTING, PEER_READY, PEER_QUERYING, PEER_READING };
 
 uint16_t maria_node_port(const struct data_context *d, uint8_t node)
@@ -60,13 +57,13 @@ static void handle_connect_failure(struct data_context *d, struct maria_peer *p)
         uint8_t node = (uint8_t)(p - m->peer);
         struct maria_connection_refusal *r = &m->refusal[node];
         unsigned code = mysql_errno(p->sql);
-        bool lacks_tls = code == ERROR_ACCESS_DENIED && d->settings.tls != DATA_TLS_PREFER &&
+        bool lacks_tls = code == ER_ACCESS_DENIED_ERROR && d->settings.tls != DATA_TLS_PREFER &&
                          mysql_get_ssl_cipher(p->sql) == NULL;
 
         /* If the server rejects a blocked host before the TLS handshake, the library reports a generic error,
          * and the server's error code appears only in the message. */
         if (code == CR_CONNECTION_ERROR && strstr(mysql_error(p->sql), "1129 - ") != NULL)
-                code = ERROR_HOST_BLOCKED;
+                code = ER_HOST_IS_BLOCKED;
         if (code >= CR_MIN_ERROR && code <= CR_MAX_ERROR && code != CR_SSL_CONNECTION_ERROR) {
                 *r = (struct maria_connection_refusal){0};
         } else if (r->code != code) {

@@ -85,7 +85,7 @@ static void check_port(const struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         unsigned int port = pg_port(d);
-        char path[PG_PATH_SIZE];
+        const char *path = PG_DATA_PATH(d, "postgresql.conf");
 
         if (d->settings.port != 0)
                 return;
@@ -93,7 +93,7 @@ static void check_port(const struct data_context *d)
                 printf("incompatible: the server listens on port %u, but its configuration files select port %u; set "
                        "port = %u in haven.conf\n",
                        pg->postmaster.port, port, pg->postmaster.port);
-        else if (port != 5432 && strcmp(pg->install.config, pg_data_path(d, "postgresql.conf", path)) == 0)
+        else if (port != 5432 && strcmp(pg->install.config, path) == 0)
                 printf("incompatible: the nondefault port %u is set only in %s, a file that a new replica does not have yet; also set port = %u in haven.conf\n",
                        port, path, port);
 }
@@ -136,8 +136,7 @@ static void check_command_line(const struct data_context *d)
                        {'N', "max_connections="},
                        {'B', "shared_buffers="},
                        {'S', "work_mem="}};
-        char path[PG_PATH_SIZE], option[2048],
-                *text = pg_conf_load_text(pg_data_path(d, "postmaster.opts", path));
+        char option[2048], *text = pg_conf_load_text(PG_DATA_PATH(d, "postmaster.opts"));
         char *at =
                 text == NULL || pg_get_engine(d)->files.conf.legacy || strstr(text, PG_MAIN_CONF_FILE) != NULL
                         ? NULL

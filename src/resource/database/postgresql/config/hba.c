@@ -282,8 +282,8 @@ int pg_hba_write(const struct data_context *d)
 {
         static uint32_t last_hash;
         struct pg_hba_findings notes;
-        char path[PG_PATH_SIZE], *text = pg_hba_generate(d, &notes);
-        int r = text == NULL ? -errno : pg_conf_write_if_changed(pg_data_path(d, PG_HBA_FILE, path), text);
+        char *text = pg_hba_generate(d, &notes);
+        int r = text == NULL ? -errno : pg_conf_write_if_changed(PG_DATA_PATH(d, PG_HBA_FILE), text);
 
         if (r > 0 && text_hash(text) == last_hash)
                 r = PG_HBA_RESTORED;

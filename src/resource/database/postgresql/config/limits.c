@@ -77,8 +77,8 @@ static bool primary_was_shut_down(struct data_context *d)
         const struct pg_engine *pg = pg_get_engine(d);
         auto_pqclear PGresult *r = pg_select(pg->conn, sql);
         uint64_t end = pg->state.position, segment = pg_get_number(r, 0, 1);
-        char program[PG_PATH_SIZE], wal[PG_PATH_SIZE], timeline[32], from[48], to[48], output[16384];
-        char *argv[] = {program, "-p", pg_data_path(d, "pg_wal", wal), timeline, from, to, NULL};
+        char program[PG_PATH_SIZE], timeline[32], from[48], to[48], output[16384];
+        char *argv[] = {program, "-p", PG_DATA_PATH(d, "pg_wal"), timeline, from, to, NULL};
 
         text_format(timeline, sizeof(timeline), "--timeline=%s", pg_get_string(r, 0, 0));
         if (segment == 0 || end == 0)

@@ -104,7 +104,7 @@ static void add_address_if_missing(char *list, size_t size, const struct ip *ip)
 static void override_connection_settings(const struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
-        char list[sizeof(overrides.item[0].value)], path[PG_PATH_SIZE], item[PG_PATH_SIZE];
+        char list[sizeof(overrides.item[0].value)], item[PG_PATH_SIZE];
         const char *sockets = pg_conf_value(get_user_conf(d), "unix_socket_directories", "/");
         struct ip own;
 
@@ -121,7 +121,7 @@ static void override_connection_settings(const struct data_context *d)
         if (!pg_conf_next_item(&sockets, item, sizeof(item)))
                 add_override(d, "unix_socket_directories", "", s->data, OVERRIDE_IF_DIFFERENT,
                              "haven connects through a Unix socket");
-        add_override(d, "hba_file", "", pg_data_path(d, PG_HBA_FILE, path), OVERRIDE_IF_DIFFERENT, NULL);
+        add_override(d, "hba_file", "", PG_DATA_PATH(d, PG_HBA_FILE), OVERRIDE_IF_DIFFERENT, NULL);
 }
 
 static uint32_t count_nodes(const struct data_context *d)

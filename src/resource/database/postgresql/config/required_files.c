@@ -66,11 +66,10 @@ static bool find_missing_tls_file(const struct data_context *d, char to[static D
                      {"ssl_ca_file", ""},
                      {"ssl_crl_file", ""}};
         const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
-        char inside[PG_PATH_SIZE];
 
         for (size_t i = 0; i < ARRAY_SIZE(files) && pg_conf_is_on(pg_conf_value(conf, "ssl", "off")); i++) {
                 const char *value = pg_conf_value(conf, files[i].name, files[i].fallback);
-                const char *path = value[0] == '/' ? value : pg_data_path(d, value, inside);
+                const char *path = value[0] == '/' ? value : PG_DATA_PATH(d, value);
 
                 if (value[0] != '\0' && access(path, R_OK) == -1) {
                         text_format(to, DATA_TEXT_SIZE, "user %s cannot read the %s %s: %s", d->settings.user,

@@ -145,8 +145,7 @@ uint16_t pg_port(const struct data_context *d)
 /* postmaster.opts has each argument in double quotes. */
 bool pg_read_cmdline_option(const struct data_context *d, const char *name, char *to, size_t size)
 {
-        char path[PG_PATH_SIZE], start[96],
-                *text = pg_conf_load_text(pg_data_path(d, "postmaster.opts", path));
+        char start[96], *text = pg_conf_load_text(PG_DATA_PATH(d, "postmaster.opts"));
         size_t n = text_format(start, sizeof(start), "\"%s=", name);
         bool found = false;
 
@@ -195,7 +194,6 @@ static int write_main_conf_file(struct data_context *d)
 {
         const struct pg_overrides *all = pg_overrides_compute(d, NULL);
         const char *config = pg_get_engine(d)->install.config;
-        char path[PG_PATH_SIZE];
         struct memory_stream t;
         FILE *to = open_memory_stream(&t);
 
@@ -206,7 +204,7 @@ static int write_main_conf_file(struct data_context *d)
                         pg_conf_print_setting(to, all->item[i].name, all->item[i].value);
         pg_conf_print_setting(to, "include", PG_REPLICATION_CONF_FILE);
         save_last_valid_config(d);
-        return save_memory_stream(d, &t, pg_data_path(d, PG_MAIN_CONF_FILE, path));
+        return save_memory_stream(d, &t, PG_DATA_PATH(d, PG_MAIN_CONF_FILE));
 }
 
 /* Replaces the first line for a parameter in one of haven's files, or appends one. A NULL `value` removes the
@@ -369,7 +367,7 @@ bool pg_set_parameter(struct data_context *d, const char *name, const char *valu
 
 bool pg_write_replication_conf(struct data_context *d)
 {
-        char path[PG_PATH_SIZE], conninfo[2048] = "", slot[64] = "", delay[PG_DELAY_TEXT_SIZE];
+        char conninfo[2048] = "", slot[64] = "", delay[PG_DELAY_TEXT_SIZE];
         struct memory_stream t;
         FILE *to = open_memory_stream(&t);
 
@@ -388,7 +386,7 @@ bool pg_write_replication_conf(struct data_context *d)
         /* Do not fill new WAL segments with zeros at first. After a promotion, commits would otherwise wait
          * while the first segment of the new timeline is filled. */
         pg_conf_print_setting(to, "wal_init_zero", "off");
-        return save_memory_stream(d, &t, pg_data_path(d, PG_REPLICATION_CONF_FILE, path)) >= 0;
+        return save_memory_stream(d, &t, PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE)) >= 0;
 }
 
 static bool is_obsolete_line(const struct pg_conf *conf, const char *path, unsigned int line)
@@ -463,8 +461,7 @@ static void report_overrides(struct data_context *d)
 
 bool pg_create_standby_signal(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
-        int r = pg_touch_file(pg_data_path(d, "standby.signal", path));
+        int r = pg_touch_file(PG_DATA_PATH(d, "standby.signal"));
 
         if (r == 0)
                 pg_remove_marker(d, PG_MARKER_PROMOTING);

@@ -17,7 +17,7 @@ const char *pg_format_apply_delay(const struct data_context *d, char to[static P
  * own files is left unchanged. */
 static bool is_delay_set_by_haven(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE], *text = pg_conf_load_text(pg_data_path(d, PG_REPLICATION_CONF_FILE, path));
+        char *text = pg_conf_load_text(PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE));
         bool found = text != NULL && strstr(text, PG_DELAY_PARAMETER) != NULL;
 
         free(text);

@@ -271,12 +271,12 @@ static void format_segment_name(uint32_t timeline, uint64_t position, uint64_t s
 bool pg_has_next_wal_segment(struct data_context *d)
 {
         uint64_t position = pg_get_engine(d)->state.replayed, system, segment_size;
-        char name[PG_WAL_NAME_SIZE], wal[PG_PATH_SIZE];
+        char name[PG_WAL_NAME_SIZE];
 
         if (!query_local_system_info(d, &system, &segment_size))
                 return true;
         format_segment_name(find_local_timeline(d, position, segment_size), position - 1, segment_size, name);
-        return pg_wal_segment_is_complete(pg_data_path(d, "pg_wal", wal), name);
+        return pg_wal_segment_is_complete(PG_DATA_PATH(d, "pg_wal"), name);
 }
 
 /* Reads the last used page of the local WAL before `position`, up to that position. The pages after a segment

@@ -30,9 +30,7 @@ static struct {
 
 void pg_history_reset_check_state(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
-
-        if (access(pg_data_path(d, "backup_label", path), F_OK) == 0)
+        if (access(PG_DATA_PATH(d, "backup_label"), F_OK) == 0)
                 history_check.phase = HISTORY_FRESHLY_COPIED;
         else if (history_check.phase != HISTORY_FRESHLY_COPIED)
                 history_check.phase = HISTORY_UNCHECKED;

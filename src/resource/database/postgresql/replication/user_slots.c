@@ -48,10 +48,9 @@ enum {
 
 static void save_names(const struct data_context *d, const char *lines)
 {
-        char path[PG_PATH_SIZE];
+        const char *path = PG_DATA_PATH(d, PG_EXPECTED_SLOTS_FILE);
         int r;
 
-        pg_data_path(d, PG_EXPECTED_SLOTS_FILE, path);
         if (lines[0] != '\0')
                 r = pg_conf_write_if_changed(path, lines);
         else
@@ -74,9 +73,9 @@ static void report_lost_slots(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
         struct pg_name_list names = {0};
-        char path[PG_PATH_SIZE], text[PG_WARNING_SIZE];
+        char text[PG_WARNING_SIZE];
 
-        if (pg->state.in_recovery || pg_is_file_absent(pg_data_path(d, PG_EXPECTED_SLOTS_FILE, path))) {
+        if (pg->state.in_recovery || pg_is_file_absent(PG_DATA_PATH(d, PG_EXPECTED_SLOTS_FILE))) {
                 pg_clear_warning(d, PG_WARN_SLOTS_LOST);
                 return;
         }

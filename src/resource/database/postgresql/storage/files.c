@@ -85,8 +85,8 @@ int pg_copy_file(const char *from, const char *to)
 
 int pg_read_cluster_state(const struct data_context *d, uint32_t *ret_state, uint64_t *ret_checkpoint)
 {
-        char path[PG_PATH_SIZE], head[CONTROL_CHECKPOINT_OFFSET + sizeof(*ret_checkpoint)];
-        auto_close int fd = open(pg_data_path(d, "global/pg_control", path), O_RDONLY | O_CLOEXEC);
+        char head[CONTROL_CHECKPOINT_OFFSET + sizeof(*ret_checkpoint)];
+        auto_close int fd = open(PG_DATA_PATH(d, "global/pg_control"), O_RDONLY | O_CLOEXEC);
 
         if (fd == -1)
                 return -errno;

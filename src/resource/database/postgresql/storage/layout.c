@@ -433,12 +433,12 @@ static int is_oid(const struct dirent *entry)
  * in advance, because an action replaces the symbolic links in it. */
 static bool for_each_linked_dir(struct data_context *d, linked_dir_fn *action)
 {
-        char path[PG_PATH_SIZE];
+        const char *path = PG_DATA_PATH(d, "pg_tblspc");
         struct dirent **entries = NULL;
 
         if (!pg_has_data(d))
                 return true;
-        int n = scandir(pg_data_path(d, "pg_tblspc", path), &entries, is_oid, alphasort);
+        int n = scandir(path, &entries, is_oid, alphasort);
         if (n == -1 && errno != ENOENT) {
                 data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
                 return false;

@@ -37,8 +37,8 @@ static const char *const marker_files[PG_MARKER_COUNT] = {[PG_MARKER_RAN_UNMANAG
  * another node. An empty, incomplete or unreadable file counts as this node's. */
 bool pg_has_marker(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH_SIZE], name[DATA_NAME_SIZE + 2] = "";
-        ssize_t n = data_file_read(pg_data_path(d, marker_files[mark], path), name, sizeof(name) - 1);
+        char name[DATA_NAME_SIZE + 2] = "";
+        ssize_t n = data_file_read(PG_DATA_PATH(d, marker_files[mark]), name, sizeof(name) - 1);
 
         if (n <= 0 || name[n - 1] != '\n')
                 return n != -ENOENT;
@@ -50,9 +50,9 @@ bool pg_has_marker(const struct data_context *d, enum pg_marker mark)
  * PostgreSQL fsyncs the directory anyway when it removes standby.signal. */
 int pg_create_marker(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH_SIZE];
+        const char *path = PG_DATA_PATH(d, marker_files[mark]);
 
-        if (access(pg_data_path(d, marker_files[mark], path), F_OK) == 0 && pg_has_marker(d, mark))
+        if (access(path, F_OK) == 0 && pg_has_marker(d, mark))
                 return 0;
         /* Delete a marker file that was copied from another node instead of overwriting it. After a power
          * failure, an overwritten file could have its old contents again. */
@@ -69,28 +69,23 @@ int pg_create_marker(const struct data_context *d, enum pg_marker mark)
 
 void pg_protect_data(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH_SIZE];
-
-        data_file_note_error(pg_data_path(d, marker_files[mark], path), pg_create_marker(d, mark));
+        data_file_note_error(PG_DATA_PATH(d, marker_files[mark]), pg_create_marker(d, mark));
 }
 
 void pg_remove_marker(const struct data_context *d, enum pg_marker mark)
 {
-        char path[PG_PATH_SIZE];
+        const char *path = PG_DATA_PATH(d, marker_files[mark]);
 
         /* Test for the file first, because on a frozen file system, unlink() blocks even if there is no such
          * file. */
-        if (!pg_is_file_absent(pg_data_path(d, marker_files[mark], path)) && unlink(path) == 0 &&
-            mark != PG_MARKER_PROMOTING)
+        if (!pg_is_file_absent(path) && unlink(path) == 0 && mark != PG_MARKER_PROMOTING)
                 data_file_sync_parent_or_log(path); /* A marker that reappears causes at most a full copy. */
 }
 
 bool pg_has_run_unmanaged(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
-
         return pg_has_marker(d, PG_MARKER_RAN_UNMANAGED) ||
-               (!data_file_may_exist(pg_data_path(d, "standby.signal", path)) &&
+               (!data_file_may_exist(PG_DATA_PATH(d, "standby.signal")) &&
                 !pg_has_marker(d, PG_MARKER_PROMOTING));
 }
 
@@ -103,8 +98,8 @@ bool pg_may_have_unreplicated_data(const struct data_context *d)
  * from the primary, exists, the later ones do too. */
 bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork)
 {
-        char wal[PG_PATH_SIZE];
-        auto_closedir DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
+        const char *wal = PG_DATA_PATH(d, "pg_wal");
+        auto_closedir DIR *dir = opendir(wal);
         struct pg_wal_segment segment;
         bool found = fork == UINT64_MAX;
 
@@ -116,8 +111,8 @@ bool pg_can_save_diverged_wal(const struct data_context *d, uint64_t fork)
 
 static int save_wal(const struct data_context *d, uint64_t fork, const char *to)
 {
-        char wal[PG_PATH_SIZE];
-        auto_closedir DIR *dir = opendir(pg_data_path(d, "pg_wal", wal));
+        const char *wal = PG_DATA_PATH(d, "pg_wal");
+        auto_closedir DIR *dir = opendir(wal);
         struct pg_wal_segment segment;
         int r = 0;
 
@@ -136,7 +131,6 @@ static int save_wal(const struct data_context *d, uint64_t fork, const char *to)
 /* Saves the configuration files, because both a rewind and a new copy replace them with the primary's. */
 static int save_configuration(const struct data_context *d, const char *to)
 {
-        char source[PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(d->settings.data);
         int r = 0;
 
@@ -146,8 +140,7 @@ static int save_configuration(const struct data_context *d, const char *to)
                 if (!text_ends_with(entry->d_name, ".conf") || strcmp(entry->d_name, PG_HBA_FILE) == 0 ||
                     entry->d_type == DT_DIR || entry->d_type == DT_LNK)
                         continue;
-                r = pg_copy_file(pg_data_path(d, entry->d_name, source),
-                                 PATH_FORMAT("%s/%s", to, entry->d_name));
+                r = pg_copy_file(PG_DATA_PATH(d, entry->d_name), PATH_FORMAT("%s/%s", to, entry->d_name));
         }
         return r;
 }

@@ -80,11 +80,11 @@ static int for_each_subdirectory(const char *path, const char *prefix, int depth
 
 int pg_for_each_database(const struct data_context *d, pg_database_visitor *visit, void *user)
 {
-        char path[PG_PATH_SIZE], prefix[16];
-        int r = for_each_subdirectory(pg_data_path(d, "base", path), "", 1, visit, user);
+        char prefix[16];
+        int r = for_each_subdirectory(PG_DATA_PATH(d, "base"), "", 1, visit, user);
 
         text_format(prefix, sizeof(prefix), "PG_%d_", pg_get_engine(d)->install.version);
-        return r != 0 ? r : for_each_subdirectory(pg_data_path(d, "pg_tblspc", path), prefix, 3, visit, user);
+        return r != 0 ? r : for_each_subdirectory(PG_DATA_PATH(d, "pg_tblspc"), prefix, 3, visit, user);
 }
 
 static int compare_numbers(const void *a, const void *b)
@@ -252,18 +252,18 @@ static int remove_stash(const char *directory, void *user)
  * valid saved files. */
 static uint64_t stashed_checkpoint(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE], text[32] = "";
+        char text[32] = "";
 
-        return data_file_read(pg_data_path(d, STASH_MARKER_FILE, path), text, sizeof(text) - 1) > 0
+        return data_file_read(PG_DATA_PATH(d, STASH_MARKER_FILE), text, sizeof(text) - 1) > 0
                        ? strtoull(text, NULL, 10)
                        : 0;
 }
 
 static int write_stash_marker(const struct data_context *d, uint64_t checkpoint)
 {
-        char path[PG_PATH_SIZE], text[32];
+        char text[32];
 
-        return file_replace(pg_data_path(d, STASH_MARKER_FILE, path), text,
+        return file_replace(PG_DATA_PATH(d, STASH_MARKER_FILE), text,
                             text_format(text, sizeof(text), "%" PRIu64 "\n", checkpoint), 0600);
 }
 
@@ -271,9 +271,9 @@ static int write_stash_marker(const struct data_context *d, uint64_t checkpoint)
  * that a partly removed set of files is never restored. Emptying the file works even on a full disk. */
 static int discard_all_stashes(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
+        const char *path = PG_DATA_PATH(d, STASH_MARKER_FILE);
 
-        if (truncate(pg_data_path(d, STASH_MARKER_FILE, path), 0) == -1)
+        if (truncate(path, 0) == -1)
                 return errno == ENOENT ? 0 : -errno;
         int r = file_sync(path);
         if (r == 0)
@@ -314,12 +314,10 @@ static int stash_all_databases(const struct data_context *d, uint64_t checkpoint
 
 bool pg_unlogged_stash(struct data_context *d, uint32_t state, uint64_t checkpoint)
 {
-        char path[PG_PATH_SIZE];
-
         if (state == PG_STATE_SHUT_DOWN)
                 return check_stash_result(d, stash_all_databases(d, checkpoint));
         if (state == PG_STATE_IN_PRODUCTION || stashed_checkpoint(d) != checkpoint ||
-            pg_is_file_absent(pg_data_path(d, "standby.signal", path)))
+            pg_is_file_absent(PG_DATA_PATH(d, "standby.signal")))
                 return check_stash_result(d, discard_outdated_stashes(d));
         return check_stash_result(d, pg_for_each_database(d, unstash_init_forks, NULL));
 }
@@ -344,9 +342,7 @@ bool pg_unlogged_remove_stash(struct data_context *d)
 
 void pg_unlogged_expire_stash(struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
-
-        if (!data_file_may_exist(pg_data_path(d, STASH_MARKER_FILE, path)) ||
+        if (!data_file_may_exist(PG_DATA_PATH(d, STASH_MARKER_FILE)) ||
             !is_stash_outdated(d, stashed_checkpoint(d)) || data_file_error() != NULL)
                 return;
         if (pg_for_each_database(d, undo_restore_database, NULL) == 0 && discard_all_stashes(d) == 0)

@@ -166,15 +166,14 @@ static void report_failure(struct data_context *d, int r)
 
 bool pg_archive_spool_unarchived_wal(struct data_context *d, uint32_t state, bool *ret_any)
 {
-        char path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
+        char name[PG_WAL_NAME_SIZE];
         enum pg_archive_mode mode = pg_get_engine(d)->archive.mode;
-        bool crashed =
-                state == PG_STATE_IN_PRODUCTION && pg_is_file_absent(pg_data_path(d, "backup_label", path));
+        bool crashed = state == PG_STATE_IN_PRODUCTION && pg_is_file_absent(PG_DATA_PATH(d, "backup_label"));
         int r = mode == PG_ARCHIVE_ON ? spool_unarchived_files(d, true, crashed) : 0;
 
         if (r != 0)
                 report_failure(d, r);
-        *ret_any = find_next_wal_file(pg_data_path(d, UNARCHIVED_WAL_DIR, path), "", name) > 0;
+        *ret_any = find_next_wal_file(PG_DATA_PATH(d, UNARCHIVED_WAL_DIR), "", name) > 0;
         return r == 0;
 }
 
@@ -249,10 +248,9 @@ enum data_step_result pg_archive_move_spool_out_of_datadir(struct data_context *
 
 void pg_archive_after_rewind(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
         auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_ALWAYS
                                          ? NULL
-                                         : opendir(pg_data_path(d, "pg_wal", path));
+                                         : opendir(PG_DATA_PATH(d, "pg_wal"));
 
         for (const struct dirent *entry; (entry = directory_next(dir));)
                 if (is_wal_file(entry->d_name))
@@ -281,10 +279,10 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
  * after a crash does no harm. */
 void pg_archive_requeue_spooled(const struct data_context *d)
 {
-        char directory[PG_PATH_SIZE], path[PG_PATH_SIZE];
+        char path[PG_PATH_SIZE];
         auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
                                          ? NULL
-                                         : opendir(pg_data_path(d, UNARCHIVED_WAL_DIR, directory));
+                                         : opendir(PG_DATA_PATH(d, UNARCHIVED_WAL_DIR));
 
         if (dir == NULL)
                 return;
@@ -434,7 +432,7 @@ static void warn_about_archive_gap(struct data_context *d)
 void pg_archive_maintain(struct data_context *d, bool thorough)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char outside[PG_PATH_SIZE], path[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
+        char outside[PG_PATH_SIZE], name[PG_WAL_NAME_SIZE];
         bool leaving = pg->needs_clone || pg->diverged || pg->installing_copy;
 
         if (pg->state.streaming && data_should_replicate_from_peer(d))
@@ -445,10 +443,10 @@ void pg_archive_maintain(struct data_context *d, bool thorough)
         handle_archive_command_result(d);
         pg_path_outside_data_dir(d, EXTERNAL_SPOOL_SUFFIX, outside);
         if (!leaving && !pg_is_file_absent(outside))
-                (void)move_first_wal_file(outside, pg_data_path(d, UNARCHIVED_WAL_DIR, path));
+                (void)move_first_wal_file(outside, PG_DATA_PATH(d, UNARCHIVED_WAL_DIR));
         if (!pg->state.in_recovery) {
                 if (pg->archive.spooled ||
-                    find_next_wal_file(pg_data_path(d, UNARCHIVED_WAL_DIR, path), "", name) > 0)
+                    find_next_wal_file(PG_DATA_PATH(d, UNARCHIVED_WAL_DIR), "", name) > 0)
                         archive_next_spooled_file(d, 0, true);
                 else if (thorough)
                         warn_if_archiver_failing(d);
