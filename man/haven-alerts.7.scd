@@ -74,7 +74,7 @@ An alert with *on* receives every event of the listed types at once, including c
 silenced. With both *down* and *problem*, it can report one failure twice. Reminders and acknowledgments apply as above, and so does
 flapping if the list has that type. With *unacknowledged*, the alert reports incidents instead of events.
 
-The text of a *problem* begins with the code and the severity, and ends with the remedy if it fits in 255 bytes. The subject is the affected
+The text of a *problem* begins with the code and the severity, and ends with the remedy if it fits in 500 bytes. The subject is the affected
 watched service (_WATCH_:_SERVICE_) or group, or else the node. A problem of the whole cluster has no subject, so an alert with *for* does
 not report it.
 

@@ -10,11 +10,11 @@
 #include <string.h>
 
 /* The limits keep a message within the size that each chat service accepts. One notification has at most
- * about 500 characters. Discord accepts 4096 characters in an embed, Mattermost 16383 in a post, and Teams 28
+ * about 750 characters. Discord accepts 4096 characters in an embed, Mattermost 16383 in a post, and Teams 28
  * KB including the surrounding JSON. */
 size_t chat_max_batch_size(enum webhook_style style)
 {
-        return style == WEBHOOK_DISCORD ? 7 : style == WEBHOOK_TEAMS ? 15 : 25;
+        return style == WEBHOOK_DISCORD ? 5 : style == WEBHOOK_TEAMS ? 15 : 20;
 }
 
 /* Writes `text` for use inside a Markdown code block. Replaces backticks, which would end the block, and the

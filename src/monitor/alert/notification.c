@@ -11,17 +11,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 /* Record format: version u8, event u16, wall_us u64, then the strings alert, kind, subject, text and node.
  * Older releases may end the record there or after the string `recipient`. Then follow summary string, severity
- * u8, incident u64 and since_us u64. */
+ * u8, incident u64 and since_us u64. A text of more than 255 bytes continues in a last string. */
 #define RECORD_VERSION 1
 
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX])
 {
+        char part[UINT8_MAX + 1];
         struct writer w;
 
+        text_copy(part, sizeof(part), n->text);
         writer_init(&w, bytes, NOTIFICATION_RECORD_MAX);
         writer_put_u8(&w, RECORD_VERSION);
         writer_put_u16(&w, (uint16_t)n->event);
@@ -29,13 +32,17 @@ size_t notification_encode(const struct notification *n, uint8_t bytes[static NO
         writer_put_text(&w, n->alert);
         writer_put_text(&w, n->kind);
         writer_put_text(&w, n->subject);
-        writer_put_text(&w, n->text);
+        writer_put_text(&w, part);
         writer_put_text(&w, n->node);
         writer_put_text(&w, n->recipient);
         writer_put_text(&w, n->summary);
         writer_put_u8(&w, (uint8_t)n->severity);
         writer_put_u64(&w, n->incident);
         writer_put_u64(&w, (uint64_t)n->since_us);
+        size_t room = NOTIFICATION_RECORD_MAX - (size_t)(w.at - bytes);
+        text_copy(part, MIN(sizeof(part), room), n->text + strlen(part));
+        if (part[0])
+                writer_put_text(&w, part);
         assert(!w.failed); /* NOTIFICATION_RECORD_MAX is large enough for all fields. */
         return (size_t)(w.at - bytes);
 }
@@ -62,6 +69,8 @@ int notification_decode(const uint8_t *bytes, size_t size, struct notification *
                 n.incident = reader_get_u64(&r);
                 n.since_us = (int64_t)(reader_get_u64(&r) & INT64_MAX);
         }
+        if (reader_remaining(&r) > 0)
+                reader_get_text(&r, n.text + strlen(n.text), sizeof(n.text) - strlen(n.text));
         if (r.failed || n.severity > SEVERITY_SERVICE_DOWN || version != RECORD_VERSION || n.event == 0 ||
             (n.event & (n.event - 1)) != 0 || n.event >= 1U << ALERT_EVENT_COUNT)
                 return -EBADMSG;

@@ -10,7 +10,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NOTIFICATION_TEXT_SIZE      256
+#define NOTIFICATION_TEXT_SIZE      INCIDENT_TEXT_SIZE
 #define NOTIFICATION_RECIPIENT_SIZE 128
 
 struct notification {
@@ -37,8 +37,9 @@ bool notification_is_informational(const struct notification *n);
  * ended, or else a recovery. */
 const struct notification *notification_find_lead(const struct notification *n, size_t count);
 
-#define NOTIFICATION_RECORD_MAX 920
-/* Encodes the notification as a record for the replicated alert state, and returns the record's length. */
+#define NOTIFICATION_RECORD_MAX 1000
+/* Encodes the notification as a record for the replicated alert state, and returns the record's length. The text
+ * is shortened if the names are so long that the record would not fit. */
 size_t notification_encode(const struct notification *n, uint8_t bytes[static NOTIFICATION_RECORD_MAX]);
 /* Decodes the output of notification_encode(). Returns 0, or -EBADMSG if the record is invalid. */
 int notification_decode(const uint8_t *bytes, size_t size, struct notification *ret_notice);

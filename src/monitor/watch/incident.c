@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 void incident_record_transition(struct incident *incident, instant now)
 {
@@ -149,9 +150,15 @@ size_t cluster_incident_encode(const struct cluster_incident *i, const struct co
                                uint8_t bytes[static CLUSTER_INCIDENT_RECORD_MAX])
 {
         const struct problem *p = &i->problem;
-        const char *const texts[] = {p->code, p->group, p->object, p->node, p->cause, i->summary, i->kind};
+        char part[UINT8_MAX + 1];
+        const char *const texts[] = {p->code, p->group, p->object, p->node, i->summary, i->kind, part};
+        uint8_t state[CLUSTER_INCIDENT_RECORD_MAX];
         struct writer out;
 
+        writer_init(&out, state, sizeof(state));
+        incident_encode(&i->state, config, 0, 0, &out);
+        size_t state_size = (size_t)(out.at - state);
+        text_copy(part, sizeof(part), i->text);
         writer_init(&out, bytes, CLUSTER_INCIDENT_RECORD_MAX);
         writer_put_u8(&out, RECORD_VERSION);
         writer_put_u8(&out, (uint8_t)(i->failing * FLAG_FAILING | i->announced * FLAG_ANNOUNCED |
@@ -162,7 +169,10 @@ size_t cluster_incident_encode(const struct cluster_incident *i, const struct co
         writer_put_u64(&out, (uint64_t)i->wait_until.us);
         for (size_t k = 0; k < ARRAY_SIZE(texts); k++)
                 writer_put_text(&out, texts[k]);
-        incident_encode(&i->state, config, 0, 0, &out);
+        size_t room = CLUSTER_INCIDENT_RECORD_MAX - (size_t)(out.at - bytes) - state_size;
+        text_copy(part, MIN(sizeof(part), room), i->text + strlen(part));
+        writer_put_text(&out, part);
+        writer_put_bytes(&out, state, state_size);
         assert(!out.failed);
         return (size_t)(out.at - bytes);
 }
@@ -186,9 +196,10 @@ bool cluster_incident_decode(const uint8_t *bytes, size_t n, const struct config
         reader_get_text(&in, i.problem.group, sizeof(i.problem.group));
         reader_get_text(&in, i.problem.object, sizeof(i.problem.object));
         reader_get_text(&in, i.problem.node, sizeof(i.problem.node));
-        reader_get_text(&in, i.problem.cause, sizeof(i.problem.cause));
         reader_get_text(&in, i.summary, sizeof(i.summary));
         reader_get_text(&in, i.kind, sizeof(i.kind));
+        reader_get_text(&in, i.text, sizeof(i.text));
+        reader_get_text(&in, i.text + strlen(i.text), sizeof(i.text) - strlen(i.text));
         incident_decode(&i.state, config, now, now.us, &in);
         if (in.failed || version != RECORD_VERSION || severity > SEVERITY_SERVICE_DOWN ||
             i.state.transition_count > CLUSTER_INCIDENT_TRANSITIONS_MAX)

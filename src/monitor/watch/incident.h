@@ -57,14 +57,15 @@ uint32_t incident_decode(struct incident *incident, const struct config *config,
 /* --- Incidents of the cluster --- */
 
 #define INCIDENT_SUMMARY_SIZE 112
+#define INCIDENT_TEXT_SIZE    508 /* A record stores the text as two strings. */
 /* A record has room for this many transitions, which here are the beginnings of failures. */
 #define CLUSTER_INCIDENT_TRANSITIONS_MAX 4
 
 /* An incident of a node, a group or another object of the cluster. Every node can update its record, so all its
  * instants are readings of the wall clock. */
 struct cluster_incident {
-        /* The object, the severity and the beginning. `cause` is the text of the notifications. */
-        struct problem problem;
+        struct problem problem;        /* The object, the severity and the beginning. */
+        char text[INCIDENT_TEXT_SIZE]; /* The text of the notifications. */
         char summary[INCIDENT_SUMMARY_SIZE];
         char kind[24]; /* The kind of the event that began the incident. */
         bool failing;
@@ -76,6 +77,7 @@ struct cluster_incident {
 };
 
 #define CLUSTER_INCIDENT_RECORD_MAX 1000
+/* Shortens the text if the record would not fit otherwise. */
 size_t cluster_incident_encode(const struct cluster_incident *incident, const struct config *config,
                                uint8_t bytes[static CLUSTER_INCIDENT_RECORD_MAX]);
 /* Returns false if the record is invalid. */

@@ -166,7 +166,7 @@ bool monitoring_covers_incident(const struct monitoring *mon, const struct watch
 static void describe(struct cluster_incident *i, const struct notification *n)
 {
         text_copy(i->summary, sizeof(i->summary), n->summary);
-        text_copy(i->problem.cause, sizeof(i->problem.cause), n->text);
+        text_copy(i->text, sizeof(i->text), n->text);
 }
 
 /* Records that the object is failing. */
@@ -530,16 +530,16 @@ static struct notification compose(const struct monitoring *mon, const struct cl
         text_copy(n.summary, sizeof(n.summary), i->summary);
         if (type == ALERT_FAILING)
                 text_format(n.text, sizeof(n.text), "for %s: %s",
-                            duration_format(span_us(wall_now().us - p->since_us), lasted), p->cause);
+                            duration_format(span_us(wall_now().us - p->since_us), lasted), i->text);
         else if (type == ALERT_FLAPPING)
                 text_format(n.text, sizeof(n.text),
                             "flapping; no further alerts until the state is stable; last result: %s",
-                            p->cause);
+                            i->text);
         else if (type == ALERT_ACKNOWLEDGED && ack)
                 text_format(n.text, sizeof(n.text), "by %s%s%s", ack->who, ack->text[0] ? ": " : "",
                             ack->text);
         else
-                text_copy(n.text, sizeof(n.text), p->cause);
+                text_copy(n.text, sizeof(n.text), i->text);
         return n;
 }
 

@@ -43,7 +43,7 @@ static void largest_records_fit(void **state)
         uint8_t bytes[CLUSTER_INCIDENT_RECORD_MAX];
 
         FILL(i.problem.code), FILL(i.problem.group), FILL(i.problem.object), FILL(i.problem.node);
-        FILL(i.problem.cause), FILL(i.summary), FILL(i.kind);
+        FILL(i.text), FILL(i.summary), FILL(i.kind);
         for (int a = 0; a < ALERTS_MAX; a++)
                 i.state.notify_state[a].notified = true;
         assert_in_range(cluster_incident_encode(&i, &config, bytes), 900, sizeof(bytes));
@@ -67,6 +67,26 @@ static void notifications_of_both_formats_are_read(void **state)
         assert_int_equal(notification_decode(sample, size - 17 - sizeof("beta is offline") - 1, &n), 0);
         assert_string_equal(n.node, "alpha");
         assert_string_equal(n.summary, "");
+}
+
+static void a_long_text_arrives_whole(void **state)
+{
+        uint8_t sample[NOTIFICATION_RECORD_MAX], bytes[NOTIFICATION_RECORD_MAX];
+        size_t size = sample_golden(GOLDEN "/notification-1-long.hex", sample, sizeof(sample));
+        struct notification n = {.event = ALERT_DOWN, .alert = "ops", .node = "alpha"}, read;
+
+        for (size_t at = 0; at < 500; at += 2)
+                memcpy(n.text + at, "\u00e9", 2);
+        assert_int_equal(notification_encode(&n, bytes), size);
+        assert_memory_equal(bytes, sample, size);
+        assert_int_equal(notification_decode(sample, size, &read), 0);
+        assert_string_equal(read.text, n.text);
+
+        struct cluster_incident i = {0};
+        memcpy(i.text, n.text, sizeof(i.text));
+        size = cluster_incident_encode(&i, &config, bytes);
+        assert_true(cluster_incident_decode(bytes, size, &config, (instant){WALL}, &i));
+        assert_string_equal(i.text, n.text);
 }
 
 static void expect_subject(const struct notification *n, size_t count, const char *expected)
@@ -105,6 +125,7 @@ int main(void)
                 cmocka_unit_test(recorded_incident_is_read_and_written),
                 cmocka_unit_test(largest_records_fit),
                 cmocka_unit_test(notifications_of_both_formats_are_read),
+                cmocka_unit_test(a_long_text_arrives_whole),
                 cmocka_unit_test(subject_names_the_worst_failure_that_has_not_ended),
         };
 
