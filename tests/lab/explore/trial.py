@@ -225,6 +225,9 @@ class Trial:
             codes = {p["code"] for status in self.site.statuses().values() for p in status["problems"] + status["unconfirmed"]}
             raise Violation("recovery", "the cluster does not become healthy again: " + ", ".join(sorted(codes)))
         self.site.note("healthy")
+        for client in self.site.clients.values():  # An event that was not judged may have left a waiter without its server.
+            client.waiter.reconnect()
+        self.pause(TRACKING_TIME + 0.5)
         self.observe()
         self.check_all_writes()
         self.loss_accepted = False
