@@ -5,6 +5,14 @@ from lab.tools import ROOT, run
 from packages import make_packages, make_server_root
 from root import CLONE, HASTY, make_root, starts, typed
 from server import BARE
+from unmodified import Debian
+
+
+@pytest.fixture
+def debian(request):
+    """Makes machines with an unmodified Debian on the network eth0, 192.168.0.0/24. `debian.lab` is their lab."""
+    with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as made:
+        yield Debian(made)
 
 
 @pytest.fixture(scope="session")

@@ -3,10 +3,11 @@ import os
 import platform
 import shlex
 import shutil
+import tempfile
 
 from lab.tools import run
 
-IDLE = ["chrt", "--idle", "0"]  # what installs and builds takes nobody's time who tests beside it
+IDLE = ["nice", "-n", "10"]  # installing and building yield to the tests beside them
 HASTY = "-O1 -g0"  # what is compiled here is to run, not to be quick or to be debugged
 CLONE = "/root/haven"
 HOST = platform.freedesktop_os_release()
@@ -35,17 +36,22 @@ def make_root(lab, packages, *hooks):
     directory = os.path.join(lab.directory, "root")
     os.mkdir(directory)
     run("mount", "-t", "tmpfs", "-o", "mode=755,size=6G", "fresh", directory)
-    own = directory + ".apt"  # a mirror, a proxy: as this machine has them
-    with open(own, "w", encoding="utf-8") as f:
-        f.writelines(line + "\n" for line in run("apt-config", "dump").splitlines() if line.startswith("Acquire::"))
+    bootstrap(directory, RELEASE, packages, hooks)
+    return directory
+
+
+def bootstrap(directory, release, packages, hooks=(), options=()):
+    """Installs Debian's smallest system and `packages` in the directory. No service starts meanwhile."""
     quiet = 'printf "#!/bin/sh\\nexit 101\\n" >"$1/usr/sbin/policy-rc.d"; chmod 755 "$1/usr/sbin/policy-rc.d"'
-    command = ["mmdebstrap", "--quiet", "--variant=minbase", "--format=directory", "--include=" + ",".join(packages),
-               "--aptopt=" + own, "--dpkgopt=force-unsafe-io", "--essential-hook=" + quiet]
-    command += ["--customize-hook=" + hook for hook in (*hooks, 'rm "$1/usr/sbin/policy-rc.d"')]
-    run(*IDLE, *command, RELEASE, directory, *mirror())
+    with tempfile.NamedTemporaryFile("w", encoding="utf-8") as own:  # a mirror, a proxy: as this machine has them
+        own.writelines(line + "\n" for line in run("apt-config", "dump").splitlines() if line.startswith("Acquire::"))
+        own.flush()
+        command = ["mmdebstrap", "--variant=minbase", "--format=directory", "--include=" + ",".join(packages),
+                   "--aptopt=" + own.name, "--dpkgopt=force-unsafe-io", "--essential-hook=" + quiet, *options]
+        command += ["--customize-hook=" + hook for hook in (*hooks, 'rm "$1/usr/sbin/policy-rc.d"')]
+        run(*IDLE, "unshare", "--mount", *command, release, directory, *mirror())
     with open(directory + "/etc/hosts", "w", encoding="utf-8") as f:
         f.write("127.0.0.1 localhost\n::1 localhost ip6-localhost\n")
-    return directory
 
 
 def typed(root, *command, cache=None):

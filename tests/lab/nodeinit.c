@@ -1,7 +1,7 @@
 /* nodeinit.c - the first process of a lab machine.
  *
- *     nodeinit NETNS NAME CGROUP [keep:DIR]... [tmpfs:DIR | bind:FROM:DIR | disk:IMAGE:DIR | root:DIR]...
- *              [systemd:UNIT]
+ *     nodeinit NETNS NAME CGROUP [keep:DIR]...
+ *              [tmpfs:DIR | bind:FROM:DIR | view:FROM:DIR | disk:IMAGE:DIR | root:DIR]... [confined] [systemd:UNIT]
  *
  * Joins the network namespace NETNS (a path), makes mount, pid, host name, IPC and cgroup namespaces of its
  * own below the cgroup directory CGROUP ("" for none), prints the host's pid of the machine's process 1 when
@@ -12,6 +12,10 @@
  * With root:DIR the machine has that file system and sees nothing of the host's but /dev and what was mounted
  * below DIR by the words before.
  *
+ * A confined machine has its own /dev and boot ID, and cannot change the host's kernel settings. It can
+ * therefore boot all units of a distribution. The exit status is EXIT_REBOOT if the machine has asked for a
+ * reboot, and otherwise 0.
+ *
  * keep:DIR is a directory of the host, such as the source tree, that the other mounts must not hide. If they do,
  * it is mounted again at its path, read-only, so that a test that empties its own disk cannot delete it. */
 #define PROGRAM    "nodeinit"
@@ -21,6 +25,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <linux/capability.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -31,15 +36,24 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define KEPT_MAX 4
+#define KEPT_MAX    4
+#define EXIT_REBOOT 3
 
 static void mount_fs(const char *type, const char *where)
 {
         if (mount(type, where, type, MS_NOSUID | MS_NODEV, NULL) == -1)
                 die("cannot mount %s on %s", type, where);
+}
+
+static void bind_path(const char *from, const char *to, unsigned long flags)
+{
+        if (mount(from, to, NULL, MS_BIND | MS_REC, NULL) == -1 ||
+            mount(NULL, to, NULL, MS_REMOUNT | MS_BIND | flags, NULL) == -1)
+                die("cannot bind %s to %s", from, to);
 }
 
 /* mount(8) finds a loop device for the image, which the kernel takes back when the machine is gone. */
@@ -58,11 +72,12 @@ static void mount_disk(const char *image, const char *where)
         }
 }
 
-/* "tmpfs:DIR", "bind:FROM:DIR" or "disk:IMAGE:DIR"; a tmpfs's directory that the host does not have is left
- * out. */
+/* "tmpfs:DIR", "bind:FROM:DIR", its read-only form "view:FROM:DIR", or "disk:IMAGE:DIR"; a tmpfs's directory
+ * that the host does not have is left out. */
 static void mount_extra(char *word)
 {
         bool disk = strncmp(word, "disk:", 5) == 0;
+        bool view = strncmp(word, "view:", 5) == 0;
         char *colon = strchr(word, ':');
         char *from;
 
@@ -72,13 +87,15 @@ static void mount_extra(char *word)
                         die("cannot mount tmpfs on %s", colon + 1);
                 return;
         }
-        if (colon != NULL && (disk || strncmp(word, "bind:", 5) == 0)) {
+        if (colon != NULL && (disk || view || strncmp(word, "bind:", 5) == 0)) {
                 from = colon + 1;
                 colon = strchr(from, ':');
                 if (colon != NULL) {
                         *colon = '\0';
                         if (disk)
                                 mount_disk(from, colon + 1);
+                        else if (view)
+                                bind_path(from, colon + 1, MS_RDONLY);
                         else if (mount(from, colon + 1, NULL, MS_BIND, NULL) == -1)
                                 die("cannot bind %s to %s", from, colon + 1);
                         return;
@@ -162,12 +179,70 @@ static void bury_orphans(void)
                 pause();
 }
 
-/* A real systemd, of whatever units the caller has mounted. Its own messages go nowhere: the log is the
- * host's. */
-static void become_systemd(const char *unit)
+/* Replaces the host's /dev by one without hardware. */
+static void make_own_devices(void)
+{
+        static const struct {
+                const char *path;
+                unsigned major, minor;
+        } devices[] = {{"/dev/null", 1, 3},   {"/dev/zero", 1, 5},    {"/dev/full", 1, 7},
+                       {"/dev/random", 1, 8}, {"/dev/urandom", 1, 9}, {"/dev/tty", 5, 0},
+                       {"/dev/ptmx", 5, 2}};
+        mode_t mask = umask(0);
+
+        if (umount2("/dev", MNT_DETACH) == -1 || mount("tmpfs", "/dev", "tmpfs", MS_NOSUID, "mode=755") == -1)
+                die("cannot replace /dev");
+        for (size_t i = 0; i < sizeof devices / sizeof devices[0]; i++)
+                if (mknod(devices[i].path, S_IFCHR | 0666, makedev(devices[i].major, devices[i].minor)) == -1)
+                        die("%s", devices[i].path);
+        if (mkdir("/dev/shm", 0755) == -1 || mkdir("/dev/pts", 0755) == -1 ||
+            mount("devpts", "/dev/pts", "devpts", MS_NOSUID, "newinstance,gid=5,mode=620") == -1)
+                die("/dev/pts");
+        mount_fs("tmpfs", "/dev/shm");
+        umask(mask);
+}
+
+static void make_own_boot_id(void)
+{
+        char id[37];
+        int from = open("/proc/sys/kernel/random/uuid", O_RDONLY | O_CLOEXEC);
+        int to = open("/dev/.boot_id", O_WRONLY | O_CREAT | O_CLOEXEC, 0444);
+
+        if (read(from, id, sizeof id) != sizeof id || write(to, id, sizeof id) != sizeof id)
+                die("cannot make a boot ID");
+        close(from);
+        close(to);
+        bind_path("/dev/.boot_id", "/proc/sys/kernel/random/boot_id", MS_RDONLY);
+}
+
+/* systemd skips the units for hardware and for the kernel if it finds these restrictions. */
+static void confine(void)
+{
+        static const int host_only[] = {CAP_AUDIT_CONTROL, CAP_AUDIT_READ, CAP_MAC_ADMIN, CAP_SYSLOG,
+                                        CAP_SYS_MODULE,    CAP_SYS_RAWIO,  CAP_SYS_TIME,  CAP_WAKE_ALARM};
+
+        make_own_devices();
+        bind_path("/proc/sys/net", "/proc/sys/net", 0);
+        bind_path("/proc/sys", "/proc/sys", MS_RDONLY);
+        make_own_boot_id();
+        if (mount(NULL, "/sys", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) == -1 ||
+            chmod("/run", 0755) == -1)
+                die("cannot protect /sys and /run");
+        /* As on a real machine, services with their own mount namespace see later mounts. */
+        if (mount(NULL, "/", NULL, MS_REC | MS_SHARED, NULL) == -1)
+                die("cannot make / shared");
+        for (size_t i = 0; i < sizeof host_only / sizeof host_only[0]; i++)
+                if (prctl(PR_CAPBSET_DROP, host_only[i]) == -1)
+                        die("cannot drop capability %d", host_only[i]);
+}
+
+/* A real systemd, of whatever units the caller has mounted. Without a journal its own messages go nowhere,
+ * because the kernel's log is the host's. */
+static void become_systemd(const char *unit, bool has_journal)
 {
         char word[128];
-        char *argv[] = {"systemd", word, "--log-target=null", "--show-status=0", NULL};
+        char *argv[] = {"systemd", word, has_journal ? "--log-target=journal" : "--log-target=null",
+                        "--show-status=0", NULL};
         char *environment[] = {"container=haven-lab", "PATH=/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin",
                                NULL};
 
@@ -180,6 +255,7 @@ static void become_systemd(const char *unit)
 static void machine(const char *name, bool own_cgroups, char **extra, int tell)
 {
         struct kept kept[KEPT_MAX + 1] = {0};
+        bool confined = false;
 
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         if (setsid() == -1 || sethostname(name, strlen(name)) == -1)
@@ -193,8 +269,14 @@ static void machine(const char *name, bool own_cgroups, char **extra, int tell)
                 mount_fs("cgroup2", "/sys/fs/cgroup");
         mount_fs("tmpfs", "/run");
         mount_fs("tmpfs", "/dev/shm"); /* what a killed PostgreSQL leaves there would stay on the host */
-        for (; *extra != NULL && strncmp(*extra, "systemd:", 8) != 0; extra++)
-                mount_extra(*extra);
+        for (; *extra != NULL && strncmp(*extra, "systemd:", 8) != 0; extra++) {
+                if (strcmp(*extra, "confined") == 0)
+                        confined = true;
+                else
+                        mount_extra(*extra);
+        }
+        if (confined)
+                confine();
         for (const struct kept *k = kept; k->path != NULL; k++)
                 restore_kept(k);
         if (chdir("/") == -1)
@@ -203,7 +285,7 @@ static void machine(const char *name, bool own_cgroups, char **extra, int tell)
                 die("pipe");
         close(tell);
         if (*extra != NULL)
-                become_systemd(*extra + 8);
+                become_systemd(*extra + 8, confined);
         bury_orphans();
 }
 
@@ -215,7 +297,8 @@ int main(int argc, char **argv)
 
         if (argc < 4) {
                 fputs("usage: nodeinit NETNS NAME CGROUP [keep:DIR]... "
-                      "[tmpfs:DIR | bind:FROM:DIR | disk:IMAGE:DIR | root:DIR]... [systemd:UNIT]\n",
+                      "[tmpfs:DIR | bind:FROM:DIR | view:FROM:DIR | disk:IMAGE:DIR | root:DIR]... "
+                      "[confined] [systemd:UNIT]\n",
                       stderr);
                 return 2;
         }
@@ -241,6 +324,7 @@ int main(int argc, char **argv)
                 return 1; /* the machine has said why */
         printf("%ld\n", (long)pid);
         fclose(stdout);
-        waitpid(pid, &status, 0);
-        return 0;
+        if (waitpid(pid, &status, 0) == -1)
+                die("wait");
+        return WIFSIGNALED(status) && WTERMSIG(status) == SIGHUP ? EXIT_REBOOT : 0; /* see reboot(2) */
 }

@@ -136,7 +136,7 @@ class Machine:
         self.init_pid = int(line)
         self.boots += 1
         self.lab.sanitizer_reports.watch(self)
-        if self.lossy_disks:
+        if self.lossy_disks and "confined" not in self.mounts:
             self.run("sh", "-ec", "echo %s >/run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id" % uuid.uuid4())
         for disk in self.lossy_disks:
             disk.mount(self)

@@ -102,8 +102,8 @@ class Lab:
         self.clients.append(machine)
         return machine
 
-    def add_machine(self, name, number, networks, **more):
-        machine = Machine(self, name, number, **more)
+    def add_machine(self, name, number, networks, kind=Machine, **more):
+        machine = kind(self, name, number, **more)
         self.machines[name] = machine
         for net in networks:
             i = self.networks.index(net)
