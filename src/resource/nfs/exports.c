@@ -8,6 +8,7 @@
 #include "resource/nfs/nfs.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -201,12 +202,22 @@ int nfs_grace_period(const struct nfs_server *s)
                GRACE_EXTRA_S;
 }
 
-int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to)
+/* Returns false if the state directory certainly has no record of an NFSv4 client or an NFSv3 lock. */
+static bool may_have_clients(const struct nfs_server *s)
 {
-        char path[PATH_MAX];
-        unsigned number[EXPORTS_MAX];
+        glob_t found;
+
+        if (strpbrk(s->state_directory, "*?[{\\"))
+                return true;
+        int error = glob(PATH_FORMAT("%s/{v4*/*,v3clients,v3notify}/*", s->state_directory),
+                         GLOB_BRACE | GLOB_NOSORT | GLOB_ERR, NULL, &found);
+        globfree(&found);
+        return error != GLOB_NOMATCH;
+}
+
+void nfs_write_server_settings(const struct nfs_server *s, FILE *to)
+{
         int grace = nfs_grace_period(s);
-        size_t count = 0;
 
         fprintf(to, "NFS_CORE_PARAM { NFS_Port = %d; Enable_RQUOTA = false;", s->port);
         if (s->nfsv3)
@@ -223,11 +234,20 @@ int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to)
         if (!privilege_has_capability(CAP_SYS_RESOURCE) || privilege_in_user_namespace())
                 fputs(" Allow_Set_Io_Flusher_Fail = true;", to);
         /* Use the recovery backend "fs_ng". If the server is restarted twice in quick succession, the backend
-         * "fs" would forget the clients that have not reconnected between the two starts. */
+         * "fs" would forget the clients that have not reconnected between the two starts. With NFSv3, ganesha
+         * waits for the whole grace period even if no client has anything to reclaim. */
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
-                grace - GRACE_EXTRA_S, grace, s->state_directory);
+                grace - GRACE_EXTRA_S, s->nfsv3 && !may_have_clients(s) ? 0 : grace, s->state_directory);
+}
+
+int nfs_write_exports(const struct nfs_server *s, FILE *to)
+{
+        char path[PATH_MAX];
+        unsigned number[EXPORTS_MAX];
+        size_t count = 0;
+
         for (const char *at = s->exports; nfs_next_line(&at, path);) {
                 if (count == EXPORTS_MAX)
                         return -E2BIG;

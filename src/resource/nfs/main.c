@@ -18,32 +18,88 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
-#define GANESHA_PATH        "/usr/bin/ganesha.nfsd"
-#define GANESHA_CONFIG_PATH "/run/ganesha/haven.conf" /* Inside the server's private /run. */
-#define LOG_READ_BYTES_MAX  65536
-/* Written after the process ID in the PID file. Shows that this server's configuration allows haven's health
- * check to access the exports. */
-#define PROBE_ALLOWED_MARKER "probe\n"
+#define GANESHA_PATH           "/usr/bin/ganesha.nfsd"
+#define GANESHA_CONFIG_PATH    "/run/ganesha/haven.conf" /* Inside the server's private /run. */
+#define CREATED_DIRECTORY_TEXT "created the missing directory %s, owned by root"
+#define LOG_READ_BYTES_MAX     65536
+#define SAME_ID_TEXT                                                                                         \
+        "two exported directories get the same NFS export ID, which is computed from the path; rename one of the directories"
+#define CONFIG_BYTES_MAX (4 << 20)
+#define RELOAD_POLLS_MAX 100
+/* ganesha tests whether it can end the grace period only at this interval. */
+#define GRACE_TEST_INTERVAL_S 10
 
 /* --- The server process --- */
 
-/* Returns true if the running server allows the health check to look up its exports. That is always so if
- * `clients` is not set. Otherwise the server must have been configured to admit the check, which is not the
- * case if an earlier release of haven started it. */
-static bool is_probe_allowed(const struct nfs_server *s)
+/* Returns whether the part of ganesha's log that begins at `offset` contains `message`. Without D-Bus, the log
+ * is the only source for the server's state. */
+static bool has_logged(const struct nfs_server *s, off_t offset, const char *message)
 {
-        char text[32];
+        static char log[LOG_READ_BYTES_MAX];
+        auto_close int fd = open(s->log_path, O_RDONLY | O_CLOEXEC);
+        ssize_t n = pread(fd, log, sizeof(log), offset);
 
-        (void)file_read_text(s->pid_file, text, sizeof(text));
-        return !s->clients[0] || strstr(text, PROBE_ALLOWED_MARKER);
+        return n > 0 && memmem(log, (size_t)n, message, strlen(message));
+}
+
+/* Prints the resource's status text while the grace period lasts. */
+static void report_grace_period(const struct nfs_server *s)
+{
+        struct stat started;
+
+        if (stat(s->pid_file, &started) == -1 || has_logged(s, 0, "NOT IN GRACE"))
+                return;
+        long long left = started.st_mtime + nfs_grace_period(s) + GRACE_TEST_INTERVAL_S - time(NULL);
+        if (left > 0)
+                printf("haven-state:in its grace period for at most %lld s more; clients cannot open files yet\n",
+                       left);
+}
+
+/* Makes the running server use the configured exports, if it does not already. Each health check calls this,
+ * so that a change is also applied if haven-core was restarted meanwhile. Returns 0 or a negative errno. */
+static int reload_exports(const struct nfs_server *s, pid_t ganesha)
+{
+        char config[PATH_MAX], path[PATH_MAX];
+        auto_free char *old = NULL, *wanted = NULL;
+        struct stat log = {0};
+        size_t size;
+
+        text_format(config, sizeof(config), "/proc/%d/root" GANESHA_CONFIG_PATH, ganesha);
+        ssize_t length = file_read_all(config, CONFIG_BYTES_MAX, &old);
+        FILE *f = length < 0 ? NULL : open_memstream(&wanted, &size);
+        if (!f)
+                return length < 0 ? (int)length : -errno;
+        /* The server's other settings take effect only at its start. */
+        fwrite(old, 1, (size_t)((strstr(old, "EXPORT {") ?: old + length) - old), f);
+        int error = nfs_write_exports(s, f);
+        if (fclose(f) != 0 || error || strcmp(old, wanted) == 0)
+                return error;
+        /* nfs_check_exports() reports a directory that cannot be created. The other exports keep working. */
+        for (const char *at = s->exports; nfs_next_line(&at, path);) {
+                directory_create_parents(path);
+                if (mkdir(path, 0755) == 0)
+                        agent_log_event(CREATED_DIRECTORY_TEXT, path);
+        }
+        (void)directory_create(s->state_directory, 0700); /* Its default can depend on the first export. */
+        (void)stat(s->log_path, &log);
+        error = file_replace(config, wanted, size, 0644);
+        if (error || kill(ganesha, SIGHUP) == -1)
+                return error ?: -errno;
+        for (int i = 0; i < RELOAD_POLLS_MAX && !has_logged(s, log.st_size, "Reread exports complete"); i++)
+                usleep(NFS_POLL_INTERVAL_US);
+        agent_log_event("reloaded the exports without a restart");
+        return 0;
 }
 
 /* Copies the last critical or fatal message in ganesha's log to `text`, to explain a failed start. Earlier
@@ -78,13 +134,11 @@ static int exec_ganesha(const void *user)
         nfs_enter_namespaces(s);
         FILE *f = fopen(GANESHA_CONFIG_PATH, "we");
         nfs_exit_on_error(f ? 0 : -1, "cannot write the ganesha configuration");
-        int error = nfs_write_ganesha_config(s, f);
+        nfs_write_server_settings(s, f);
+        int error = nfs_write_exports(s, f);
         errno = -error;
-        nfs_exit_on_error(
-                error ? -1 : 0,
-                error == -EEXIST
-                        ? "two exported directories get the same NFS export ID, which is computed from the path; rename one of the directories"
-                        : "cannot generate the ganesha configuration");
+        nfs_exit_on_error(error ? -1 : 0,
+                          error == -EEXIST ? SAME_ID_TEXT : "cannot generate the ganesha configuration");
         nfs_exit_on_error(fclose(f), "cannot write the ganesha configuration");
         execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
         nfs_exit_on_error(-1, GANESHA_PATH);
@@ -94,17 +148,16 @@ static int exec_ganesha(const void *user)
 /* Removes abandoned client recovery directories. At each start, ganesha creates a new directory, and points a
  * symbolic link to it when the grace period has ended. A ganesha that was killed before then leaves a
  * directory that is never read again. */
-static void remove_stale_recovery_dirs(const struct nfs_server *s)
+static void remove_stale_recovery_dirs(const struct nfs_server *s, const char *link)
 {
         char kept[PATH_MAX];
-        size_t n = strlen(s->name);
+        size_t n = strlen(link);
 
         auto_closedir DIR *d = opendir(PATH_FORMAT("%s/v4recov", s->state_directory));
-        ssize_t length = d ? readlinkat(dirfd(d), s->name, kept, sizeof(kept) - 1) : -1;
+        ssize_t length = d ? readlinkat(dirfd(d), link, kept, sizeof(kept) - 1) : -1;
         kept[length > 0 ? length : 0] = '\0';
         for (const struct dirent *e; length > 0 && (e = directory_next(d));) {
-                if (strncmp(e->d_name, s->name, n) != 0 || e->d_name[n] != '.' ||
-                    strcmp(e->d_name, kept) == 0)
+                if (strncmp(e->d_name, link, n) != 0 || e->d_name[n] != '.' || strcmp(e->d_name, kept) == 0)
                         continue;
                 directory_remove_tree(PATH_FORMAT("%s/v4recov/%s", s->state_directory, e->d_name));
         }
@@ -119,11 +172,13 @@ static void prepare_start(const struct nfs_server *s)
                            GANESHA_PATH);
         for (const char *at = s->exports; nfs_next_line(&at, path);)
                 if (agent_make_directories(path))
-                        agent_log_event("created the missing directory %s, owned by root", path);
+                        agent_log_event(CREATED_DIRECTORY_TEXT, path);
         if (directory_create(s->state_directory, 0700) < 0)
                 agent_fail(AGENT_INVALID_ARGUMENTS, "cannot create %s: %s", s->state_directory,
                            strerror(errno));
-        remove_stale_recovery_dirs(s);
+        /* The link is named after the host or the node number, depending on the version of ganesha. */
+        remove_stale_recovery_dirs(s, s->name);
+        remove_stale_recovery_dirs(s, "node0");
 }
 
 static void start_server(const struct nfs_server *s)
@@ -142,7 +197,7 @@ static void start_server(const struct nfs_server *s)
         if (s->nfsv3)
                 nfs_locking_start(s);
         pid_t child = child_fork(exec_ganesha, s);
-        int n = snprintf(pid, sizeof(pid), "%d\n" PROBE_ALLOWED_MARKER, child);
+        int n = snprintf(pid, sizeof(pid), "%d\n", child);
         int error = child < 0 ? child : file_replace(s->pid_file, pid, (size_t)n, 0600);
         if (error)
                 agent_fail(AGENT_FAILED, "cannot start ganesha: %s", strerror(-error));
@@ -158,6 +213,7 @@ static void start_server(const struct nfs_server *s)
         /* nfs_check_exports() exits if no export works. If only some fail, the start succeeds, and the
          * monitor action reports them. */
         (void)nfs_check_exports(s, why, sizeof(why));
+        report_grace_period(s);
 }
 
 /* --- Other actions --- */
@@ -173,11 +229,12 @@ static void stop_server(const struct nfs_server *s)
 static void monitor_server(const struct nfs_server *s)
 {
         char exports[512] = "", state[512] = "";
+        pid_t ganesha = nfs_running_daemon_pid(s->pid_file);
 
-        if (!nfs_running_daemon_pid(s->pid_file) && nfs_locking_is_running(s))
+        if (!ganesha && nfs_locking_is_running(s))
                 agent_fail(AGENT_FAILED,
                            "the NFS server ganesha has exited, but its rpc.statd is still running");
-        if (!nfs_running_daemon_pid(s->pid_file))
+        if (!ganesha)
                 exit(AGENT_NOT_RUNNING);
         if (!nfs_rpc_ping_server(s, 10000))
                 agent_fail(
@@ -186,7 +243,12 @@ static void monitor_server(const struct nfs_server *s)
                         s->port);
         if (s->nfsv3)
                 nfs_locking_check(s);
-        if (is_probe_allowed(s) && !nfs_check_exports(s, exports, sizeof(exports)))
+        report_grace_period(s);
+        int error = reload_exports(s, ganesha);
+        if (error)
+                text_format(exports, sizeof(exports), "cannot reload the exports: %s",
+                            error == -EEXIST ? SAME_ID_TEXT : strerror(-error));
+        if (error || !nfs_check_exports(s, exports, sizeof(exports)))
                 agent_report_problem("nfs-export-unavailable", "", "%s", exports);
         if (!nfs_check_state_directory(s, state, sizeof(state)))
                 agent_report_problem("nfs-state-unwritable", "", "%s", state);

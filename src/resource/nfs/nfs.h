@@ -42,9 +42,10 @@ struct nfs_server {
         bool nfsv3;
 };
 
-/* Writes ganesha's configuration file. Returns 0 or a negative errno, which is -EEXIST if two exports would
- * get the same ID. */
-int nfs_write_ganesha_config(const struct nfs_server *s, FILE *to);
+/* These two functions write ganesha's configuration file. The second returns 0 or a negative errno, which is
+ * -EEXIST if two exports would get the same ID. */
+void nfs_write_server_settings(const struct nfs_server *s, FILE *to);
+int nfs_write_exports(const struct nfs_server *s, FILE *to);
 /* Returns the length of the grace period in seconds. This is the time after the server's start in which
  * clients may reclaim their locks. */
 int nfs_grace_period(const struct nfs_server *s);

@@ -124,7 +124,7 @@ def test_clients_keep_their_locks(lab, pair):
     four, six, rival = Client(lab.add_client("four"), VIP), Client(lab.add_client("six"), VIP6), Client(lab.add_client("rival"), VIP)
     holders = list(enumerate((four, six)))
     for byte, client in holders:
-        wait_for(lambda b=byte, k=client: k.lock(b) == GRANTED, 90, "the first grace period ends", 1)
+        assert client.lock(byte) == GRANTED, "a server that has never had a client needs no grace period"
     wait_healthy(c)
 
     def reclaim(starts):

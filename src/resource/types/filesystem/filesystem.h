@@ -12,8 +12,8 @@ char **filesystem_build_environment(const struct program_resource *p, const stru
 /* Logs the events ("haven-event:" lines) in the helper's output. Call this function before reporting the
  * result of the action, because that report can free `p`. */
 void filesystem_log_helper_events(struct program_resource *p, const struct action_result *result);
-/* Sets the status text of a mounted file system to the helper's "haven-state:" line, which says how the file
- * system is protected from being mounted on two nodes. */
+/* Sets the status text of a started resource to the helper's "haven-state:" line. For a file system, the line says how it is
+ * protected from being mounted on two nodes. */
 void filesystem_update_status_text(struct program_resource *p, const struct action_result *result);
 /* Returns true if haven-mount is running fsck, and then sets the status text to the progress of fsck. The
  * caller uses this to exempt fsck from the start timeout. */

@@ -4,6 +4,8 @@
 #include "base/net/ip.h"
 #include "base/text.h"
 
+#include <errno.h>
+
 #define HOSTNAME_SIZE 64 /* The maximum size of a host name, including the NUL. */
 
 /* Adds the parameter `state`, the directory in which the NFS server records its clients for lock recovery. By
@@ -64,4 +66,22 @@ char **nfs_build_environment(const struct program_resource *p, const struct agen
         variable_list_add(&list, "nfsv3=%d", c->nfs.nfsv3);
         add_resources_parameter(&list, "virtual_ips", g, RESOURCE_ADDRESS);
         return agent_build_helper_environment(call, "haven:nfs", &list);
+}
+
+int nfs_update_exports(struct resource *r, const struct config_resource *config)
+{
+        char **exports = resource_strv_copy(config->nfs.exports);
+        char **clients = resource_strv_copy(config->nfs.clients);
+        bool is_copied = exports && clients;
+
+        argv_free(is_copied ? r->config.nfs.exports : exports);
+        argv_free(is_copied ? r->config.nfs.clients : clients);
+        if (!is_copied)
+                return -ENOMEM;
+        r->config.nfs = config->nfs;
+        r->config.nfs.exports = exports;
+        r->config.nfs.clients = clients;
+        if (r->state == RESOURCE_STARTED)
+                program_run_health_check_now(r);
+        return 0;
 }

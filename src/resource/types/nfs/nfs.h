@@ -8,3 +8,6 @@
 /* Returns the environment for a call of haven-nfs, or NULL if memory runs out. The caller frees it with
  * argv_free(). */
 char **nfs_build_environment(const struct program_resource *p, const struct agent_call *call);
+/* Takes over the settings of the exports from `config`, and starts the health check that applies them to a
+ * running server. Returns 0 or -ENOMEM. */
+int nfs_update_exports(struct resource *r, const struct config_resource *config);

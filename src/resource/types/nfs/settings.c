@@ -42,10 +42,8 @@ static bool same_instance(const struct config_resource *a, const struct config_r
 {
         const struct config_nfs_resource *x = &a->nfs, *y = &b->nfs;
 
-        return resource_string_lists_equal(x->exports, y->exports) &&
-               resource_string_lists_equal(x->clients, y->clients) && ip_equal(&x->ip, &y->ip) &&
-               x->port == y->port && strcmp(x->state_directory, y->state_directory) == 0 &&
-               x->squash == y->squash && x->read_only == y->read_only && x->nfsv3 == y->nfsv3 &&
+        return ip_equal(&x->ip, &y->ip) && x->port == y->port &&
+               strcmp(x->state_directory, y->state_directory) == 0 && x->nfsv3 == y->nfsv3 &&
                x->client_lease.us == y->client_lease.us;
 }
 

@@ -34,6 +34,8 @@
 #define FSCK_POLL_INTERVAL span_s(2) /* The interval at which the progress of fsck is read. */
 /* An unmount that writes nothing for this long is considered stuck. */
 #define UNMOUNT_STALL_TIMEOUT span_s(5)
+/* The interval of an NFS server's health checks during its grace period, which the status shows. */
+#define GRACE_POLL_INTERVAL span_s(1)
 
 struct ocf_resource {
         struct program_resource p;
@@ -55,6 +57,7 @@ struct ocf_resource {
         bool crashed_as_primary;
         bool found_failed;  /* The probe found the resource in a failed state. */
         bool degraded;      /* The resource is degraded, and this has been reported. */
+        bool in_grace;      /* An NFS server has reported its grace period. */
         instant started_at; /* When the start began, or when fsck was last seen running. */
         /* The disk's count of written sectors at the last call of filesystem_has_new_writes(). */
         uint64_t sectors_written;
@@ -210,6 +213,8 @@ static span monitor_interval(const struct program_resource *p)
 {
         const struct ocf_resource *o = (const struct ocf_resource *)p;
 
+        if (o->in_grace)
+                return GRACE_POLL_INTERVAL;
         return p->r.config.status_interval.us > 0 ? p->r.config.status_interval
                                                   : ocf_metadata_monitor_interval(o->metadata, o->promoted);
 }
@@ -294,6 +299,11 @@ static void ocf_resource_start(struct resource *r)
         start_executable_check(o, start_after_executable_check);
 }
 
+static bool reports_grace_period(const struct program_resource *p, const struct action_result *result)
+{
+        return p->r.config.kind == RESOURCE_NFS && strstr(result->output, "haven-state:");
+}
+
 static void on_start_done(struct ocf_resource *o, const struct action_result *result)
 {
         if (!agent_exit_is_permanent_error(result->status))
@@ -301,8 +311,9 @@ static void on_start_done(struct ocf_resource *o, const struct action_result *re
         o->found_failed = false;
         if (is_filesystem(&o->p) && filesystem_report_needed_repair(&o->p, result))
                 return;
+        o->in_grace = reports_grace_period(&o->p, result);
         program_report_start_result(&o->p, result);
-        if (is_filesystem(&o->p))
+        if (is_filesystem(&o->p) || o->in_grace)
                 filesystem_update_status_text(&o->p, result);
 }
 
@@ -325,6 +336,12 @@ static void on_check_passed(struct program_resource *p, const struct action_resu
         o->crashed_as_primary = false;
         if (o->storage)
                 storage_health_record_check(o->storage, result);
+        if (p->r.config.kind == RESOURCE_NFS) {
+                o->in_grace = reports_grace_period(p, result);
+                p->r.text[0] = '\0';
+                filesystem_update_status_text(p, result);
+                filesystem_log_helper_events(p, result);
+        }
         if (!degraded && !o->degraded)
                 return;
         if (degraded)
@@ -697,6 +714,8 @@ static int update_luks_key_settings(struct resource *r, const struct config_reso
 
 static int ocf_resource_reconfigure(struct resource *r, const struct config_resource *config)
 {
+        if (config->kind == RESOURCE_NFS)
+                return nfs_update_exports(r, config);
         if (config->kind != RESOURCE_OCF)
                 return config->kind == RESOURCE_FILESYSTEM ? update_luks_key_settings(r, config) : 0;
         int error = ocf_reload_stage_parameters(r, config, &as_ocf_resource(r)->new_parameters);

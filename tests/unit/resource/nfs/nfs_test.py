@@ -5,6 +5,7 @@ import shutil
 import socket
 import struct
 import subprocess
+import time
 
 import pytest
 
@@ -89,12 +90,15 @@ def test_it_makes_what_is_missing_and_forgets_what_nobody_reads(call, disk):
     for name in (NAME + ".kept00/client", NAME + ".lost00/a long name/its end", NAME + ".lost01", "another.lost00"):
         (memory / name).mkdir(parents=True)
     (memory / NAME).symlink_to(NAME + ".kept00")
+    (memory / "node0.kept00").mkdir()
+    (memory / "node0.lost00").mkdir()
+    (memory / "node0").symlink_to("node0.kept00")
 
     done = call("start")
     assert done.returncode == 0, done.stderr
     assert "haven-event:created the missing directory %s," % (disk / "home") in done.stdout and (disk / "home").is_dir()
     there = {entry.name for entry in memory.iterdir()}
-    assert "another.lost00" in there and not there & {NAME + ".lost00", NAME + ".lost01"}, there
+    assert "another.lost00" in there and not there & {NAME + ".lost00", NAME + ".lost01", "node0.lost00"}, there
     assert call("start").stdout == "" and call("monitor").returncode == 0
     assert call("stop").returncode == 0 and call("monitor").returncode == 7
 
@@ -144,3 +148,35 @@ def test_the_health_check_reports_a_missing_export_and_a_full_disk(call, disk, t
     assert "nfs-state-unwritable" not in done.stdout
     subprocess.run(["dd", "if=/dev/zero", "of=%s/home/large" % disk, "bs=64k"], capture_output=True, check=False)
     assert "nfs-state-unwritable" in call("monitor").stdout
+
+
+def test_the_health_check_reloads_changed_exports(call, disk, port, tmp_path):
+    assert call("start", clients="127.0.0.2").returncode == 0
+    server = (tmp_path / "record").read_text()
+    assert "reloaded" not in call("monitor").stdout
+
+    done = call("monitor", exports="%s/home\n%s/new/projects" % (disk, disk))
+    assert done.returncode == 0 and "reloaded the exports" in done.stdout, done
+    assert lookup(port, disk / "new/projects", "127.0.0.2") == 0
+    assert call("monitor", clients="127.0.0.3").returncode == 0
+    assert lookup(port, disk / "home", "127.0.0.2") != 0 and lookup(port, disk / "home", "127.0.0.3") == 0
+    assert call("monitor", exports=str(disk / "new/projects")).returncode == 0
+    assert lookup(port, disk / "home", "127.0.0.3") != 0
+
+    (disk / "file").touch()
+    done = call("monitor", exports="%s/new/projects\n%s/file" % (disk, disk))
+    assert done.returncode == 190 and "nfs-export-unavailable" in done.stdout, done
+    assert lookup(port, disk / "new/projects", "127.0.0.3") == 0
+    assert (tmp_path / "record").read_text() == server
+
+
+def test_the_grace_period_is_reported_while_a_client_is_missing(call, disk):
+    assert call("start").returncode == 0
+    deadline = time.monotonic() + 20
+    while "haven-state:" in call("monitor").stdout:
+        assert time.monotonic() < deadline, "a server without clients ends its grace period"
+    assert call("stop").returncode == 0
+    link, = (entry for entry in (disk / ".nfs/v4recov").iterdir() if entry.is_symlink())
+    (link / "::ffff:127.0.0.2-(6:client)").mkdir()
+    assert "haven-state:in its grace period" in call("start").stdout
+    assert "haven-state:in its grace period" in call("monitor").stdout
