@@ -10,6 +10,7 @@ if not get_option('tests')
 endif
 
 lab_tools += shared_library('lab-wallclock', 'wallclock.c', name_prefix: '', kwargs: preloaded)
+lab_tools += shared_library('lab-slowcpu', 'slowcpu.c', name_prefix: '', kwargs: preloaded)
 lab_tools += shared_library('lab-slowsync', 'slowsync.c', name_prefix: '', kwargs: preloaded)
 lab_tools += shared_library('lab-watchdog', 'watchdog.c', name_prefix: '', kwargs: preloaded)
 lab_tools += shared_library('lab-password-policy', 'password_policy.c', name_prefix: '', kwargs: preloaded)

@@ -14,6 +14,7 @@
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
+#include "daemon/core/realtime_limit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -110,6 +111,7 @@ static void lock_memory_and_set_realtime(struct core *core)
         if (protection_set_realtime(p, PRIORITY_CORE) < 0 &&
             (sched_getscheduler(supervisor) & ~SCHED_RESET_ON_FORK) == SCHED_RR)
                 log_warning("in the haven-core process, %s", p->unavailable[PROTECTION_REALTIME]);
+        core_realtime_limit_start();
         protection_check_supervisor(p, supervisor);
         protection_check_capabilities(p);
         if (core->inherited.shared->cgroup_root[0] == '\0')
