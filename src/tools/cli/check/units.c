@@ -25,7 +25,7 @@ static void show_units(char *names, char output[static OUTPUT_SIZE])
 {
         char *argv[NAMES_MAX + 1] = {
                 "/usr/bin/env", "systemctl", "show",
-                "--property=Id,UnitFileState,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy",
+                "--property=Id,UnitFileState,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ExecStart",
                 "--"};
         struct child_run run = {.argv = argv,
                                 .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", NULL},
@@ -96,7 +96,18 @@ static void examine_unit(struct search *s, const char *properties, enum relation
                         type, r->name, unit, enabled ? "enabled" : "active", unit);
 }
 
-static void check_resource(const struct config *c, const struct config_resource *r)
+/* Every start of a unit that has haven's drop-in goes through haven (resource/unit/protocol.h). */
+static bool has_controlled_unit(const char *units, const struct config_group *g,
+                                const struct config_resource *r)
+{
+        char command[2 * NAME_SIZE + 32];
+
+        text_format(command, sizeof(command), "/haven-unit run %s.%s ", g->name, r->name);
+        return strstr(units, command);
+}
+
+static void check_resource(const struct config *c, const struct config_group *g,
+                           const struct config_resource *r)
 {
         static const char *const dependencies[] = {"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"};
         static char output[OUTPUT_SIZE];
@@ -113,6 +124,8 @@ static void check_resource(const struct config *c, const struct config_resource 
                 append_word(names[TRIGGER], "mariadb.socket mariadb-extra.socket");
         for (enum relation relation = ITSELF; relation <= DEPENDENT; relation++) {
                 show_units(names[relation], output);
+                if (relation == ITSELF && has_controlled_unit(output, g, r))
+                        return;
                 for (char *rest = output, *unit; (unit = next_paragraph(&rest));) {
                         examine_unit(&s, unit, relation);
                         if (relation != ITSELF)
@@ -130,5 +143,5 @@ void cli_check_competing_units(const struct config *c, int self)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
                         if (memchr(g->node, self, g->node_count) &&
                             (r->kind == RESOURCE_SERVICE || resource_kind_is_database(r->kind)))
-                                check_resource(c, r);
+                                check_resource(c, g, r);
 }
