@@ -62,6 +62,8 @@ void replica_health_update(struct replica_health *h, const struct data_desired_s
                 h->unresponsive_since = (instant){0};
         else if (h->unresponsive_since.us == 0)
                 h->unresponsive_since = h->reported_at;
+        if (is->role != DATA_ROLE_PRIMARY || !is->answers_unknown)
+                h->awaited = is->waits;
         if (want->goal != DATA_GOAL_DOWN && (is->role == DATA_ROLE_FAILED || stays_down)) {
                 if (h->first_failed.us == 0)
                         h->first_failed = h->reported_at;
@@ -98,12 +100,38 @@ static void raise_warning(const struct resource *r, const struct data_desired_st
                         r->group, r->group);
 }
 
+/* haven normally stops waiting for a failed replica within seconds. It cannot if it has lost control of the server.
+ * Strict mode without any synchronous replica is reported for the whole group instead. */
+static void raise_if_commits_wait(const struct replica_health *h, const struct resource *r,
+                                  const struct data_desired_state *want, const struct problem_sink *to)
+{
+        const struct engine_setup *setup = &r->context->setup;
+        const struct data_observed_state *is = &resource_get_replica_view(r)->status;
+
+        if (r->config.kind == RESOURCE_DRBD || want->goal != DATA_GOAL_PRIMARY ||
+            (want->strict && __builtin_popcountll(want->set) == 1))
+                return;
+        for (int node = 0; node < (int)setup->config->node_count; node++) {
+                bool is_silent = !is->answers_unknown && !(is->answers >> node & 1);
+
+                if (!(h->awaited >> node & 1) || !(is_silent || resource_is_peer_absent(r, node)))
+                        continue;
+                problem_set_remedy(
+                        problem_raise(to, &problem_writes_suspended,
+                                      "commits are waiting for the replica on %s, which does not respond",
+                                      setup->config->node[node].name),
+                        "bring that replica back, or fix the primary's other problems so that haven can let it continue alone");
+                return;
+        }
+}
+
 void replica_health_report_problems(struct replica_health *h, const struct resource *r,
                                     const struct data_desired_state *want, const struct problem_sink *to)
 {
         const struct replica_view *view = resource_get_replica_view(r);
         bool is_replica = want->goal != DATA_GOAL_PRIMARY;
 
+        raise_if_commits_wait(h, r, want, to);
         if (h->reported_at.us == 0)
                 h->reported_at = to->now;
         if (!view->has_report || instant_reached(to->now, instant_add(h->reported_at, REPORT_STALE_AFTER))) {

@@ -14,6 +14,7 @@ struct replica_health {
         /* The time since which the running server has not answered haven-data's queries; zero while it
          * answers. */
         instant unresponsive_since;
+        uint64_t awaited; /* The replicas for which the primary's commits waited when it last answered. */
         /* The times of the first and the latest report in the current series of failure reports; zero if the
          * server is not failing. */
         instant first_failed, last_failed;
