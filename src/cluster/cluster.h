@@ -182,7 +182,8 @@ enum cluster_event_type {
         CLUSTER_EV_PRIMARY_REPORT,
         /* The database primary that ran under `epoch` has exited, or could not be promoted. The group is
          * stopped as after CLUSTER_EV_FAILED, but no failure is recorded, so `haven clear` is not needed
-         * (replication rule K5). For a lock: the program has released it. */
+         * (replication rule K5). `yes`: an administrator has stopped the server. For a lock: the program has
+         * released it. */
         CLUSTER_EV_EPOCH_ENDED,
         /* `text` is the name of a lock, with LOCK_NAME_PREFIX. `yes`: a program on this node requests or
          * holds the lock. */

@@ -112,7 +112,7 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
 /* Stops the group because its primary database server has exited, or because its lock was released. The epoch
  * ends, and the server needs a new assignment to become the primary again (replication rule K5). Only a failed
  * promotion in a switchover is recorded as a failure, so that no failback repeats it (rule V13). */
-static void on_epoch_ended(struct cluster *c, uint8_t g, const char *text)
+static void on_epoch_ended(struct cluster *c, uint8_t g, bool on_request, const char *text)
 {
         struct group_ownership *t = &c->ownership[g];
 
@@ -120,11 +120,13 @@ static void on_epoch_ended(struct cluster *c, uint8_t g, const char *text)
                 ownership_stop_group(c, g, "the lock was released");
                 return;
         }
-        const char *why = t->state != OWNERSHIP_STARTING  ? "the primary database server has failed"
-                          : c->settings->group[g].mirrors ? "this node did not become the primary"
-                                                          : "the primary database server did not start";
-        cluster_log(c, EVENT_GROUP_FAILED, CODE_PRIMARY_EXITED, group_name_at(c, g),
-                    "%s (%s); a node with an up-to-date copy takes over", why, text);
+        const char *why = on_request ? "systemd was asked to stop or restart the primary database server"
+                          : t->state != OWNERSHIP_STARTING ? "the primary database server has failed"
+                          : c->settings->group[g].mirrors  ? "this node did not become the primary"
+                                                           : "the primary database server did not start";
+        if (!on_request)
+                cluster_log(c, EVENT_GROUP_FAILED, CODE_PRIMARY_EXITED, group_name_at(c, g),
+                            "%s (%s); a node with an up-to-date copy takes over", why, text);
         bool was_trial = t->state == OWNERSHIP_STARTING && is_replicated(c, g) &&
                          epoch_equal(t->handed_over, t->epoch) && planned_start_is_trial(c, g, t->source);
         ownership_stop_group(c, g, why);
@@ -210,7 +212,7 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
         case CLUSTER_EV_ADDRESS_CONFLICT: on_start_failed_or_refused(c, g, event, text); break;
         case CLUSTER_EV_FAILED: on_failed(c, g, event, text); break;
         case CLUSTER_EV_FROZEN: freeze_handle_event(c, g, event); break;
-        case CLUSTER_EV_EPOCH_ENDED: on_epoch_ended(c, g, text); break;
+        case CLUSTER_EV_EPOCH_ENDED: on_epoch_ended(c, g, event->yes, text); break;
         case CLUSTER_EV_KEPT:
                 c->changed |= ownership->kept != event->kept;
                 ownership->kept = event->kept;

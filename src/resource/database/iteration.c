@@ -202,6 +202,7 @@ static void update_lag(struct data_context *d)
  * already ended, the server has no right to accept writes, and is reported without an epoch. */
 static void update_primary_epoch(struct data_context *d)
 {
+        static struct epoch requested; /* The last epoch that a stop of the unit has ended. */
         bool entered = !epoch_is_none(d->persistent.led) && !d->persistent.left;
 
         if (d->observed.role == DATA_ROLE_PRIMARY) {
@@ -210,9 +211,11 @@ static void update_primary_epoch(struct data_context *d)
                         d->observed.epoch = d->persistent.led;
         } else if (entered && !d->promoting) {
                 data_end_primary_epoch(d);
+                requested = d->unit_request == DATA_UNIT_STOP ? d->persistent.led : requested;
         }
         if (d->persistent.left)
                 d->observed.left = d->persistent.led;
+        d->observed.left_on_request = d->persistent.left && epoch_equal(requested, d->persistent.led);
 }
 
 /* Returns true if the cluster has not yet recorded whose data the group uses, or has decided to start with an

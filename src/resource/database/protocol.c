@@ -409,6 +409,8 @@ static void map_observed_state(const struct codec *c, struct data_observed_state
         JSON_MAP_BOOL(c->map, "awaits_slots", is->awaits_slots);
         map_epoch(c, "caught_up", &is->caught_up);
         JSON_MAP_BOOL(c->map, "settled", is->settled);
+        if (json_map_optional(c->map, is->left_on_request))
+                JSON_MAP_BOOL(c->map, "left_on_request", is->left_on_request);
         if (!c->map.reading)
                 return;
         is->complete &= is->waits;

@@ -29,7 +29,7 @@
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
  *                "awaits_slots": false, "probe_error": "", "long_write": false, "upgrade": 0,
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
- *                            "behind_seconds": 0}]}
+ *                            "behind_seconds": 0}], "left_on_request": false}
  *   haven-data  {"event": "..."}
  *
  * In this protocol, "lead" and "leader" refer to the database primary, and "follow" and "follower" to a
@@ -259,6 +259,7 @@ struct data_observed_state {
                 /* Latest epoch in which the server stopped being the primary, or failed to become it. The
                  * server is never promoted in that epoch again. */
                 left;
+        bool left_on_request; /* That epoch ended because systemd was asked to stop or restart the server. */
         enum data_replica_state data;
         bool full;    /* The disk is nearly full, so another node should be preferred. */
         uint32_t lag; /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */

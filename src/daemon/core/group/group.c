@@ -14,6 +14,7 @@
 #include "daemon/core/quorum/unfence.h"
 #include "net/address/orphans.h"
 #include "net/address/remove.h"
+#include "resource/types/database/database.h"
 #include "state/state_file.h"
 
 #include <stdio.h>
@@ -665,6 +666,14 @@ static void on_group_failed(struct core *core, const struct engine_report *r)
         report_restart_state(core, r->group);
 }
 
+static bool was_primary_stopped_on_request(const struct core *core, const struct engine_report *r)
+{
+        const struct replica_view *v = engine_get_replica_view(core->engine, r->group);
+
+        return v && v->status.left_on_request &&
+               epoch_equal(v->status.left, (struct epoch){.term = r->epoch.term, .n = r->epoch.n});
+}
+
 void core_on_engine_report(void *user, const struct engine_report *r)
 {
         struct core *core = user;
@@ -707,7 +716,9 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 break;
         case ENGINE_FREEZE_FAILED: post_group_event(core, r, CLUSTER_EV_FROZEN, false); break;
         case ENGINE_FAILED: on_group_failed(core, r); break;
-        case ENGINE_PRIMARY_LOST: post_group_event(core, r, CLUSTER_EV_EPOCH_ENDED, false); break;
+        case ENGINE_PRIMARY_LOST:
+                post_group_event(core, r, CLUSTER_EV_EPOCH_ENDED, was_primary_stopped_on_request(core, r));
+                break;
         case ENGINE_MIGRATED: post_group_event(core, r, CLUSTER_EV_MIGRATED, true); break;
         case ENGINE_MIGRATION_FAILED:
                 /* Health check failures were ignored during the live migration. Restart the checks that are
