@@ -19,9 +19,9 @@ group shop-db {
 A *postgresql*, *mariadb* or *mysql* section in a group of *haven.conf*(5) runs a replicated database, and a *drbd* section a replicated
 disk. The group's owner is the primary. haven starts the servers, sets up replication, and resynchronizes a node that returns.
 
-A group can contain one database, which starts before its other resources. Disable the server's systemd unit. A cluster with an even number
-of nodes needs an arbiter of the type witness, disk, etcd, fence or majority. With *accept-split*, the group runs without one, and a network
-partition can lose the writes of one side.
+A group can contain one database, which starts before its other resources. A cluster with an even number of nodes needs an arbiter of the
+type witness, disk, etcd, fence or majority. With *accept-split*, the group runs without one, and a network partition can lose the writes of
+one side.
 
 *haven status* calls the data on one node a "copy". In JSON, the role "leads" means primary and "follows" means replica, and "counts" is
 true for the primary and each synchronous replica. The members "asynchronous", "never_promoted" and "delay_us" reflect the settings.
@@ -368,9 +368,10 @@ data in _/var/lib/pgsql_, and _mariadb_, _mysql_ or _mysqld_ for the *datadir* o
 _/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop* and *Restart*. The unit's other settings apply,
 as do *MYSQLD_OPTS* and Debian's file _environment_. Tested with Debian 12's units, and for MySQL with a unit that follows Ubuntu's.
 
-*systemctl stop* or *restart* demotes a primary first, and a replica takes over. haven then starts the server again, a replica only after
-the package manager has exited. *systemctl start* starts the server only if haven would, and returns before the server accepts
-connections. In maintenance mode, a stopped server stays down until *systemctl start*, and a restarted primary is read-only.
+*systemctl stop* or *restart* demotes a primary first, and a replica takes over. That is no failure, and begins no incident. haven then
+starts the server again, a replica only after the package manager has exited. *systemctl start* starts the server only if haven would, and
+returns before the server accepts connections. In maintenance mode, a stopped server stays down until *systemctl start*, and a former
+primary is read-only: its group is *blocked* until maintenance ends. The unit may be enabled or disabled.
 
 To use the unit without haven, stop havend, delete the drop-in, and run *systemctl daemon-reload*. Purging haven's package does the same.
 
@@ -693,6 +694,9 @@ _history_
 
 _restored_
 	*haven database adopt* has chosen this data, so every replica takes a full copy.
+
+_series_
+	The release series that last ran on the data, such as "10.11".
 
 _new-copy_
 	MySQL has not yet finished its first start on a full copy. If that start keeps failing, the replica takes another copy.

@@ -5,11 +5,13 @@
 #include "api/view_text.h"
 #include "base/bytes.h"
 #include "base/duration.h"
+#include "base/parse.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/append.h"
 #include "cluster/groups/maintenance.h"
 #include "daemon/core/monitoring/watch.h"
+#include "daemon/core/problems/problems.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -228,6 +230,24 @@ static void core_maintenance_append_reason(const struct core *core, const char *
                 append_formatted(text, size, " (%s)", e.text);
 }
 
+/* Only the active node knows that, and tells the others through its problems. */
+bool core_maintenance_has_lost_primary(const struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct problem_list *list = core_problems_get_list(core);
+        const struct config_resource *r = config_replicated_resource(g);
+
+        if (!r || (get_group_suspension(core, group).cause == SUSPENSION_NONE &&
+                   !cluster_document(core->cluster)->maintenance))
+                return false;
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                if (strcmp(p->code, "resource-failed") == 0 && strcmp(p->group, g->name) == 0 &&
+                    p->severity == SEVERITY_SERVICE_DOWN &&
+                    text_starts_with(p->object, config_resource_type_name(r->kind)))
+                        return true;
+        return false;
+}
+
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v)
 {
         struct suspension s = get_group_suspension(core, group);
@@ -237,6 +257,13 @@ void core_maintenance_view_group(const struct core *core, int group, struct view
          * detached. */
         if (s.cause == SUSPENSION_DETACHED)
                 s.cause = SUSPENSION_NONE;
+        if (strcmp(v->state, cluster_group_state_name(GROUP_STARTED)) == 0 &&
+            core_maintenance_has_lost_primary(core, group)) {
+                text_copy(v->state, sizeof(v->state), cluster_group_state_name(GROUP_BLOCKED));
+                text_copy(v->code, sizeof(v->code), reason_code_name(CODE_RECOVERY_SUSPENDED));
+                text_copy(v->text, sizeof(v->text),
+                          "has no primary, and accepts no writes before maintenance ends");
+        }
         if (s.cause == SUSPENSION_NONE && !own.on)
                 return;
         text_copy(v->maintenance, sizeof(v->maintenance),

@@ -15,3 +15,5 @@ void core_maintenance_raise_problems(const struct core *core, const struct probl
  * the command that ends it to `text`, and returns true. The same is done for a group on a node that
  * `haven detach` has left without havend. Returns false for any other group. */
 bool core_maintenance_explain(const struct core *core, int group, char *text, size_t size);
+/* Returns true if the group's primary has stopped or become read-only, and maintenance keeps haven from replacing it. */
+bool core_maintenance_has_lost_primary(const struct core *core, int group);

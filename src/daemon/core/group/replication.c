@@ -12,6 +12,7 @@
 #include "config/resource_type.h"
 #include "daemon/core/group/connections.h"
 #include "daemon/core/group/health.h"
+#include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/database/persistent_state.h"
 #include "resource/types/database/database.h"
@@ -245,7 +246,7 @@ static const char *role_name_on_node(const struct core *core, int group, int nod
                 return "offline";
         if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node, instant_now()) ==
             GROUP_STARTED)
-                return "leads";
+                return core_maintenance_has_lost_primary(core, group) ? "unknown" : "leads";
         switch (cluster_replica_report(core->cluster, (uint8_t)group, (uint8_t)node).state) {
         case REPLICA_DATA_UNKNOWN: return "unknown";
         case REPLICA_DATA_NONE: return "none";

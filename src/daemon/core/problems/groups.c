@@ -337,6 +337,9 @@ static void raise_resource_problems(const struct core *core, int group, const st
                         &about, stray ? &problem_resource_outside_haven : &problem_resource_failed,
                         "%s %s on %s%s%s%s", object, stray ? "is running" : "has failed", to->node,
                         stray ? ", although its group is not active there" : "", text[0] ? ": " : "", text);
+                if (!stray && resource_kind_is_database(g->resource[i].kind) &&
+                    engine_in_maintenance(core->engine, group))
+                        problem_set_remedy(p, "run 'haven maintenance off'; haven then chooses a primary");
                 if (stray ? g->exclusive == EXCLUSIVE_DATA : !here)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
         }
