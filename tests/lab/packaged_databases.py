@@ -28,15 +28,15 @@ ExecStart=%s
 [Install]
 WantedBy=sysinit.target
 """
-# Ubuntu's has Type=notify, which the tested programs do not support.
+# The settings of Ubuntu's unit. Its ExecStartPre= is a script that fails if the system tables are missing.
 MYSQL_UNIT = """[Unit]
 After=network.target
 [Install]
 WantedBy=multi-user.target
 [Service]
+Type=notify
 User=mysql
 Group=mysql
-PIDFile=/run/mysqld/mysqld.pid
 PermissionsStartOnly=true
 ExecStartPre=/usr/bin/test -d /var/lib/mysql/mysql
 ExecStart=%s

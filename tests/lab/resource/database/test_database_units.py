@@ -9,9 +9,11 @@ import databases
 from databases_haven import GROUP
 from lab import health, now, wait_for
 from lab.server import install_haven
+from lab.watched import quiet_for
 from packaged_databases import OPTIONS, PACKAGES, Site
 from test_database_operations import Pair
 from test_database_slow_start import HOLD, SLOW_RECOVERY, assert_survives
+from test_incidents import AFTERMATH, recorder
 
 pytestmark = pytest.mark.memory
 every_engine = pytest.mark.parametrize("engine", list(PACKAGES))
@@ -65,6 +67,74 @@ def test_systemctl_on_each_node_loses_no_row_and_needs_no_copy(lab, servers, eng
         wait_for(lambda: s.servers(name) != running and s.runs_in_unit(name), 60, "the server restarts in maintenance mode", 0.3)
     s.c.haven("maintenance", "off")
     s.check()
+
+
+@every_engine
+def test_restart_of_a_unit_is_no_failure_and_notifies_nobody(lab, servers, engine):
+    alert, notifications = recorder(lab, "default")
+    s = Site(lab, servers, engine, extra=alert)
+    health.wait_healthy(s.c)
+    quiet_for(AFTERMATH)
+    before = notifications()
+    for name in reversed(s.roles()):
+        running = s.servers(name)
+        s.sh(name, "systemctl restart UNIT")
+        s.wait_replaced(name, running)
+    health.wait_healthy(s.c)
+    quiet_for(AFTERMATH)
+    assert "group-failed" not in s.c.haven("events", "--all").stdout
+    assert notifications() == before
+
+    primary = s.roles()[0]
+    s.c.machine(primary).kill(s.servers(primary))
+    wait_for(lambda: "down group-failed shop" in notifications(), 90, "a crash is still a failure", 0.5)
+
+
+def test_primary_that_is_restarted_in_maintenance_is_reported(lab, servers):
+    s = Site(lab, servers, "postgresql")
+    s.c.haven("maintenance", "on")
+    s.sh("alpha", "systemctl restart UNIT")
+    problem = health.wait_problem(s.c, "resource-failed", node="alpha")
+    assert "haven maintenance off" in problem["remedy"]
+    s.c.wait_status(lambda status: status["health"] == "critical" and status["groups"][0]["state"] == "blocked", "no node says 'started'")
+    assert all(copy["role"] != "leads" for node in s.c.nodes.values() for copy in node.status()["groups"][0]["copies"])
+    assert s.c.machine("alpha").holds(s.c.address), "haven has stopped a resource during maintenance"
+    s.c.haven("maintenance", "off")
+    s.check()
+
+
+@pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
+def test_commits_that_wait_for_a_failed_replica_are_critical(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    directory = "/run/postgresql" if engine == "postgresql" else "/run/mysqld"
+    s.sh("alpha", "chmod 0 " + directory)  # The next haven-data cannot query the server.
+    s.c.machine("alpha").kill(s.c.machine("alpha").pids("haven-data"))
+    health.wait_problem(s.c, "data-state-unknown", node="alpha")
+    assert s.c["alpha"].status()["health"] == "warning"
+    s.writer.wait_commit()
+    s.c.power_cut("beta")
+    assert "beta" in health.wait_problem(s.c, "writes-suspended")["cause"]
+    assert s.c["alpha"].status()["health"] == "critical"
+    s.sh("alpha", "chmod 755 " + directory)
+    s.writer.wait_commit(timeout=120)
+    health.wait_cleared(s.c, "writes-suspended")
+
+
+def test_check_warns_only_of_a_unit_that_haven_does_not_control(lab, servers):
+    s = Site(lab, servers, "mariadb")
+    s.sh("beta", "systemctl enable UNIT mariadb.socket")
+    assert "systemctl disable" not in s.sh("beta", "haven check", check=False)
+    s.sh("beta", "rm %s; systemctl daemon-reload" % s.drop_in)
+    assert "systemctl disable --now mariadb.service" in s.sh("beta", "haven check", check=False)
+
+
+def test_empty_database_of_the_package_is_no_kept_copy(lab, servers):
+    s = Site(lab, servers, "postgresql")
+    old = s.sh("beta", "ls -d /var/lib/postgresql/*/main.haven-old")
+    health.wait_healthy(s.c)
+    s.sh("beta", "fallocate -l 100M %s/base/more" % old)
+    s.c.machine("beta").kill(s.c.machine("beta").pids("haven-data"))  # haven-data measures a directory only once.
+    assert old in health.wait_problem(s.c, "data-copies-kept", node="beta")["cause"]
 
 
 def test_restart_of_a_primary_with_waiting_commits_needs_no_copy(lab, servers):

@@ -2,6 +2,8 @@
 #include "resource/database/mariadb/accounts.h"
 #include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mariadb/table_scan.h"
+#include "resource/database/mysql_family/config/command_line.h"
+#include "resource/database/mysql_family/config/validate.h"
 #include "resource/database/mysql_family/directory.h"
 #include "resource/database/mysql_family/family.h"
 #include "resource/database/mysql_family/outside_run.h"
@@ -67,6 +69,28 @@ bool data_replacement_invalidate(struct data_context *of)
 MYSQL_RES *maria_query(struct maria_engine *of, const char *format, ...)
 {
         return NULL;
+}
+int maria_detect_version(const struct data_settings *s, const char *server, unsigned *ret_version,
+                         char why[static DATA_TEXT_SIZE])
+{
+        *ret_version = 101119;
+        return 0;
+}
+bool maria_find_program(const struct data_settings *s, const char *const *names,
+                        char path[static DATA_PATH_SIZE], char why[static DATA_TEXT_SIZE])
+{
+        return false;
+}
+void maria_cmdline_begin_script(struct maria_cmdline *o, const char *name, const char *script)
+{
+}
+void maria_cmdline_add(struct maria_cmdline *o, const char *format, ...)
+{
+}
+int data_side_job_start(struct data_context *of, const char *name, char *const argv[],
+                        char *const environment[])
+{
+        return -1;
 }
 uint32_t maria_random_id(void)
 {
@@ -249,6 +273,26 @@ static void test_last_run_record(void **state)
         assert_true(has_run_outside_with_record("open 131073 1700000000.000000005\n"));
 }
 
+static bool may_start_with_series(const char *record)
+{
+        write_file(".haven/series", record);
+        return maria_may_start_program(&d);
+}
+
+static void test_series_record(void **state)
+{
+        MYSQL server = {.server_version = "10.11.19-MariaDB"};
+
+        m = (struct maria_engine){.sql = &server};
+        assert_true(maria_may_start_program(&d));
+        maria_record_series(&d);
+        assert_file_equal(".haven/series", "10.11\n");
+        assert_true(may_start_with_series("10.11\n"));
+        assert_true(may_start_with_series("11.4\n"));
+        assert_false(may_start_with_series("10.6\n"));
+        m = (struct maria_engine){0};
+}
+
 static void test_outside_marker(void **state)
 {
         write_file(".haven/outside", "");
@@ -268,6 +312,7 @@ int main(void)
                                            cmocka_unit_test(test_redundant_marker_expires_with_a_choice),
                                            cmocka_unit_test(test_history_record),
                                            cmocka_unit_test(test_last_run_record),
+                                           cmocka_unit_test(test_series_record),
                                            cmocka_unit_test(test_outside_marker)};
 
         return cmocka_run_group_tests(tests, enter_directory, remove_directory);

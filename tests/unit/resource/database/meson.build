@@ -25,8 +25,8 @@ if mariadb.found()
                                         '../../../../src/resource/database/mysql_family/crash_detection.c', '../../../../src/resource/database/mysql_family/directory.c', '../../../../src/resource/database/mysql_family/replication/gtid.c',
                                         '../../../../src/resource/database/mysql_family/clone/preserve_data.c', '../../../../src/resource/database/mariadb/table_scan.c',
                                         '../../../../src/resource/database/mysql_family/outside_run.c', '../../../../src/resource/database/mariadb/recovery.c',
-                                        '../../../../src/resource/database/mariadb/replication/history.c',
-                                        dependencies: [data_ipc, cmocka, mariadb.as_system()]))
+                                        '../../../../src/resource/database/mariadb/replication/history.c', '../../../../src/resource/database/mysql_family/config/validate.c',
+                                        dependencies: [child_blocking, data_ipc, cmocka, mariadb.as_system()]))
   test('data-mariadb', executable('test-data-mariadb', 'mariadb_test.c', '../../../../src/resource/database/mysql_family/replication/binlog.c', '../../../../src/resource/database/mysql_family/replication/gtid.c',
                                   '../../../../src/resource/database/mysql_family/directory.c', '../../../../src/resource/database/mariadb/table_scan.c',
                                   dependencies: [data_ipc, cmocka]))
