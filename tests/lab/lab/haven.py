@@ -227,7 +227,7 @@ class Cluster:
         self.service = service
         self.echoes = {}
         self.links, self.addresses = links or {}, addresses
-        self.address = lab.floating()
+        self.address = lab.floating(net=lab.networks[0])
         self.preferred = names[0] if groups is None else None
         if groups is None:
             groups = [group_text("web", names, self.address, first=process_text() if service == "process" else "")]
