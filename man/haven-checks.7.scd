@@ -108,8 +108,8 @@ These settings apply to all check types.
 	address. Default: no.
 
 *strict* = yes|no
-	For a check in a pool: with *yes*, a server that fails the check is not used even if all servers fail; see *haven-director*(5).
-	Default: no.
+	For a check in a pool: with *yes*, a server that fails the check is not used even if all servers fail. Use it for a check that
+	selects a database role; see *haven-director*(5). Default: no.
 
 *interval* = _TIME_
 	Time between probes. To start many together, haven can delay a probe by 5% of this time, and at most 100ms. Range: 50ms to 24h.

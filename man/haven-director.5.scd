@@ -35,7 +35,7 @@ virtual IP.
 A node of an *everywhere* group is drained for two seconds before *haven standby* or a shutdown stops that group, if a real server has an
 address of its *node* section. Until the node is online again, that server gets new connections only if too few others are left.
 
-The table of the standby director lists only the local node, so that packets are not forwarded back. A node counts as a real server if an
+In the table of the standby director, only the local node has a weight, so that packets are not forwarded back. A node counts as a real server if an
 address of one of its interfaces or *realserver* resources is listed as one.
 
 # HEALTH CHECKS AND QUORUM
@@ -53,6 +53,9 @@ ldirectord file, or if its pool has one of these checks:
 - A check with *strict = yes*.
 - A check that does not connect to the server's own port, such as *mirror* and *command*.
 - A *postgresql* or *mysql* check with *query* or *expect*, or a *tcp* check with both *send* and *expect*.
+
+*haven health* does not report a server that merely has another role: its query has a result other than *expect*, or it answers a *strict*
+check with another text or with status 503.
 
 The *quorum* of a virtual service is unrelated to that of the cluster. While the service is down, its *fallback* server receives the new
 connections, and the healthy servers finish their open ones.
@@ -96,15 +99,18 @@ With IPVS, every standby node that could take over keeps the table in its kernel
 node that connects to a virtual service therefore reaches a real server directly. A service whose address is configured on the standby node
 is not set up in advance, unless the node is one of its real servers with direct routing or a tunnel. *haven lvs* lists such services.
 
-With *sync-interface*, open connections continue through the director that takes over, with any forwarding method. The kernel sends their
-state unencrypted by multicast (224.0.0.81, UDP port 8848), so use a dedicated network. About 40 bytes are sent when a connection is
-established, and every ten seconds while it is in use. For this, haven sets *net.ipv4.vs.sync_threshold* to *0 0*, *sync_refresh_period* to
-*10* and *sync_retries* to *1*. A director that returns from an outage learns of a connection only when it carries traffic, so delay an
-automatic failback with *failback = "after 15s"*.
+With *sync-interface*, open connections and persistent clients continue through the director that takes over, with any forwarding method.
+Their state is sent unencrypted by multicast (224.0.0.81, UDP port 8848), so use a dedicated network. The kernel sends a new connection
+within three seconds, and repeats it every ten seconds while it is in use. For this, haven sets *net.ipv4.vs.sync_threshold* to *0 0*,
+*sync_refresh_period* to *10* and *sync_retries* to *1*.
 
-If a service uses the scheduler *sh* or *mh*, haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*. Connections then survive a
-failover even without *sync-interface*, provided that both directors hash alike and consider the same servers healthy; see
-_known-faults.md_.
+A director that has been away gets all connections from the active one. A switchover or failback to it waits for that, for at most 30
+seconds. A director that stops sends them again, for at most half a second. After a move, open connections no longer prolong the
+*persistence* of their client.
+
+A connection that the new director does not know is reset. With the scheduler *sh* or *mh*, it survives if both directors happen to choose
+the same server, because haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*. With direct routing or a tunnel, a client whose real
+server has failed is reset only when it sends a packet.
 
 # NFTABLES BACKEND
 

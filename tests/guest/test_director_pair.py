@@ -92,10 +92,9 @@ class Pair(Farm):
         lines = ["-A -t %s:%d -s rr" % (VIP, PORT), "-A -t [%s]:%d -s sh -b sh-fallback,sh-port" % (short(VIP6), PORT),
                  "-A -t %s:81 -s rr" % OTHER, "-a -t %s:81 -r 10.77.1.99:81 -m -w 1" % OTHER]
         for name, g in self.directors.items():
-            if self_only in (None, name):
-                six = short(g.address6["front"])
-                lines += ["-a -t %s:%d -r %s:%d -g -w 1" % (VIP, PORT, g.address["front"], PORT),
-                          "-a -t [%s]:%d -r [%s]:%d -g -w 1" % (short(VIP6), PORT, six, PORT)]
+            weight = self_only in (None, name)
+            lines += ["-a -t %s:%d -r %s:%d -g -w %d" % (VIP, PORT, g.address["front"], PORT, weight),
+                      "-a -t [%s]:%d -r [%s]:%d -g -w %d" % (short(VIP6), PORT, short(g.address6["front"]), PORT, weight)]
         return lines
 
     def wait_pair(self, active, standby=None):
@@ -141,7 +140,7 @@ def pair(lab, guest):
 def test_two_directors_that_are_real_servers_share_the_load_and_take_over_from_each_other(pair):
     f = pair
     f.wait_pair("alpha", "beta")
-    assert "the other real servers are added only when" in f.haven("beta", "lvs")
+    assert "the other real servers get connections from it only when" in f.haven("beta", "lvs")
     f.check_shared()
     # it moves: whoever serves them, connections go on
     held = [Held(f.client, VIP) for _ in range(4)]

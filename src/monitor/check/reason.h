@@ -22,7 +22,7 @@ enum probe_reason {
         REASON_CLOSED,           /* The connection was closed before the response was complete. */
         REASON_UNREACHABLE,      /* `detail` is an errno. */
         REASON_BAD_STATUS,       /* `detail` is the status code. */
-        REASON_MISMATCH,         /* A valid response, but not the expected one. */
+        REASON_MISMATCH,         /* Not the expected response. `detail` is 1 for a query's result. */
         REASON_BAD_RESPONSE,     /* A response in the wrong protocol, or an endless one. */
         REASON_NAME_NOT_FOUND,   /* The name has no address, or no record of the requested type. */
         REASON_TLS,              /* The TLS handshake has failed. */

@@ -11,7 +11,7 @@
 
 struct director;
 
-/* `init`, `prepare_standby`, `remove_standby_table` and `is_busy` may be NULL. */
+/* `init`, `prepare_standby`, `remove_standby_table`, `is_busy` and `next_deadline` may be NULL. */
 struct director_backend_ops {
         const char *name; /* "ipvs" or "nft" */
         bool counts_bytes;

@@ -181,8 +181,9 @@ static void schedule_step_from(struct director *d, instant now)
         else if (d->task != TASK_NONE || d->changes_pending)
                 due = now;
         else if (director_maintains_table(d))
-                due = instant_min(instant_min(due, d->backend->next_deadline(d)),
-                                  instant_min(d->verify_due, farm_next_slow_start_deadline(d->farm, now)));
+                due = instant_min(
+                        instant_min(due, d->backend->next_deadline ? d->backend->next_deadline(d) : due),
+                        instant_min(d->verify_due, farm_next_slow_start_deadline(d->farm, now)));
         uv_idle_stop(d->idle_handle);
         uv_timer_stop(d->timer);
         if (instant_reached(now, due))

@@ -117,6 +117,11 @@ size_t director_set_drained(struct director *d, const struct ip *ip, uint16_t po
 /* See farm_set_withdrawn(). A new plan resets the mark. Returns whether the plan has a server with this address. */
 bool director_set_withdrawn(struct director *d, const struct ip *ip, bool withdrawn);
 
+/* Returns whether a switchover to this node must wait. DIRECTOR_EV_MESSAGE announces the end of the wait. */
+bool director_awaits_connections(struct director *d);
+/* Returns whether synchronization is configured, and does not reach this node. */
+bool director_lacks_connections(const struct director *d);
+
 /* Reports to `to` any problems that the director has on this node. Also starts the periodic check of whether
  * this standby node could take over, if that check is due. */
 void director_report_problems(struct director *d, const struct problem_sink *to);

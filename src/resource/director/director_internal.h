@@ -36,8 +36,7 @@ struct director_check_id {
 /* Interval at which the kernel's table is verified, because another program might have changed it. */
 #define TABLE_VERIFY_INTERVAL span_s(10)
 
-#define NFT_DIGEST_SIZE       17
-#define FORWARDING_ERROR_SIZE (96 + IP_TEXT_SIZE)
+#define NFT_DIGEST_SIZE 17
 
 struct director_ipvs {
         struct ipvs_client kernel;
@@ -61,7 +60,11 @@ struct director_ipvs {
         bool cache_valid;
         /* True if the current task trusts director.actual and skips reading the kernel's table. */
         bool uses_cache;
-        int sync_error[2]; /* last error of each sync daemon, indexed by enum sync_role */
+        int sync_error[2];      /* last error of each sync daemon, indexed by enum sync_role */
+        struct ipvs_sync *sync; /* NULL without a sync interface */
+        bool has_served, is_handing_over;
+        bool has_connections; /* A whole replay has arrived, and nothing has been missed since. */
+        uint32_t parts;       /* of the running replay, if there was no gap */
 };
 
 struct director_nft {
@@ -172,6 +175,12 @@ void director_check_ip_forwarding(struct director *d);
 /* Logs changes that were made to the kernel's load balancing table, and passes them to the `on_change`
  * callback. */
 void director_report_changes(const struct director *d, const struct lb_change_list *c);
+
+/* ipvs/sync.c. A failed director_begin_sync() can be repeated. A handover sends the connections that the kernel
+ * discards when its master daemon stops, and calls director_reschedule() when it has cleared `is_handing_over`. */
+void director_begin_sync(struct director *d);
+void director_end_sync(struct ipvs_sync *s);
+void director_hand_connections_over(struct director *d);
 
 /* Assigns a unique ID to each check of the plan. Returns an array sorted by ID that the caller frees, or NULL
  * if out of memory. */

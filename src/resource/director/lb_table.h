@@ -43,6 +43,7 @@ struct real_server {
         /* The remaining fields are only read from the kernel. They never cause an update of the table. */
         bool local; /* An old kernel reported the server as local, which hides its real `forward` method. */
         uint32_t active, inactive, persistent;
+        uint64_t unanswered; /* connections since the last read at which the server had sent packets */
         struct traffic_counters traffic;
 };
 

@@ -2,9 +2,11 @@
  * (plan_files.c). */
 #include "resource/director/plan.h"
 
+#include "base/file.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/parser/argv.h"
+#include "resource/director/local_addresses.h"
 #include "resource/director/nft/ruleset.h"
 
 #include <errno.h>
@@ -310,6 +312,33 @@ static int check_duplicate_services(struct director_plan *p, char why[static PLA
                  format_source_location(p, other, here), lb_service_key_format(&one->service.key, key),
                  format_source_location(p, one, there));
         return -EEXIST;
+}
+
+bool plan_lacks_ip_forwarding(const struct director_plan *p, char text[static FORWARDING_ERROR_SIZE])
+{
+        static const char *const names[] = {"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding"};
+        const bool is_off[] = {file_read_number("/proc/sys/net/ipv4/ip_forward", 1) == 0,
+                               file_read_number("/proc/sys/net/ipv6/conf/all/forwarding", 1) == 0};
+        struct local_addresses own = {0};
+        char ip[IP_TEXT_SIZE];
+
+        text[0] = '\0';
+        for (size_t i = 0; i < p->service_count; i++) {
+                const struct plan_service *s = &p->service[i];
+                for (size_t j = 0; j < s->server_count + s->has_fallback && !text[0]; j++) {
+                        const struct real_server *r = j < s->server_count ? &s->server[j].real : &s->fallback;
+                        bool is_ipv6 = r->ip.family == AF_INET6;
+                        if (is_off[is_ipv6] && r->forward == FORWARD_MASQ && !ip_is_loopback(&r->ip) &&
+                            !ip_equal(&r->ip, &s->service.key.ip) &&
+                            (own.ip || local_addresses_read(&own) == 0) &&
+                            !local_addresses_contain(&own, &r->ip))
+                                text_format(text, FORWARDING_ERROR_SIZE,
+                                            "sysctl %s is 0, so clients cannot reach %s; set it to 1",
+                                            names[is_ipv6], ip_format(&r->ip, ip));
+                }
+        }
+        local_addresses_free(&own);
+        return text[0];
 }
 
 static bool is_service_supported_by_nft(const struct plan_service *p, char why[static NFT_ERROR_SIZE])

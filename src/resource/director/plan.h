@@ -137,6 +137,10 @@ int plan_merge_config(const struct config_director *d, struct director_plan *pla
 /* Returns whether the nftables backend supports every service with all of its servers. If not, `why`
  * describes the first unsupported service. */
 bool plan_is_supported_by_nft(const struct director_plan *p, char why[static PLAN_ERROR_SIZE]);
+/* Returns whether a NAT server on another machine is unreachable because IP forwarding is off here, which the kernel
+ * does not report. `text` then names the sysctl and the server. */
+#define FORWARDING_ERROR_SIZE (96 + IP_TEXT_SIZE)
+bool plan_lacks_ip_forwarding(const struct director_plan *p, char text[static FORWARDING_ERROR_SIZE]);
 /* The error for a plan whose ldirectord files have not been read yet. */
 #define PLAN_ERROR_FILES_PENDING (-EAGAIN)
 /* Builds a plan that contains only the names of the files, which are to be read later. Returns

@@ -2,12 +2,10 @@
  * it is active, and failed readiness checks while it is on standby. */
 #include "resource/director/director_internal.h"
 
-#include "base/file.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 
 #include <string.h>
-#include <unistd.h>
 
 /* Maximum number of failed virtual services that are reported as separate problems. The same limit applies to
  * real servers. */
@@ -23,62 +21,12 @@ struct server_list {
         size_t count;
 };
 
-/* Checks that IP forwarding is enabled for the NAT servers in a director's table. The kernel accepts the
- * table even if forwarding is disabled, and reports no error. */
-
-/* Returns whether the sysctl file contains 0. An unreadable setting is not treated as an error. */
-static bool is_sysctl_off(const char *setting)
-{
-        return file_read_number(setting, 1) == 0;
-}
-
-/* Returns a NAT server of this address family that is on another machine and so requires forwarding, or
- * NULL. */
-static const struct real_server *find_remote_nat_server(const struct lb_table *t, sa_family_t family,
-                                                        const struct local_addresses *own)
-{
-        for (size_t i = 0; i < t->count; i++)
-                for (size_t j = 0; j < t->service[i].count; j++) {
-                        const struct real_server *r = &t->service[i].server[j];
-                        if (r->forward == FORWARD_MASQ && r->ip.family == family && !ip_is_loopback(&r->ip) &&
-                            !ip_equal(&r->ip, &t->service[i].key.ip) && !local_addresses_contain(own, &r->ip))
-                                return r;
-                }
-        return NULL;
-}
-
-/* Returns true if the table has a NAT server that clients cannot reach because IP forwarding is disabled.
- * `text` then names the sysctl and the server. */
-static bool director_forwarding_is_off(const struct lb_table *table, char text[static FORWARDING_ERROR_SIZE])
-{
-        static const struct {
-                sa_family_t family;
-                const char *name, *path;
-        } setting[] = {{AF_INET, "net.ipv4.ip_forward", "/proc/sys/net/ipv4/ip_forward"},
-                       {AF_INET6, "net.ipv6.conf.all.forwarding", "/proc/sys/net/ipv6/conf/all/forwarding"}};
-        char ip[IP_TEXT_SIZE];
-        struct local_addresses own = {0};
-
-        text[0] = '\0';
-        for (size_t i = 0; !text[0] && i < ARRAY_SIZE(setting); i++) {
-                if (!is_sysctl_off(setting[i].path) || (own.count == 0 && local_addresses_read(&own) < 0))
-                        continue;
-                const struct real_server *r = find_remote_nat_server(table, setting[i].family, &own);
-                if (r)
-                        text_format(text, FORWARDING_ERROR_SIZE,
-                                    "sysctl %s is 0, so clients cannot reach %s; set it to 1",
-                                    setting[i].name, ip_format(&r->ip, ip));
-        }
-        local_addresses_free(&own);
-        return text[0];
-}
-
 void director_check_ip_forwarding(struct director *d)
 {
         char text[sizeof(d->forwarding_error)] = "";
 
         if (d->active)
-                director_forwarding_is_off(&d->actual, text);
+                plan_lacks_ip_forwarding(d->plan, text);
         if (strcmp(text, d->forwarding_error) == 0)
                 return;
         memcpy(d->forwarding_error, text, sizeof(text));
@@ -147,6 +95,30 @@ static bool is_server_listed(const struct server_list *listed, const struct real
         return false;
 }
 
+/* Returns whether the server has answered a check that selects a role, and has another role. */
+static bool has_other_role(const struct director *d, size_t service, size_t check)
+{
+        const struct config_check *c = &d->plan->check[check].check;
+        char reason[REASON_TEXT_SIZE];
+        struct check_result r;
+
+        if (d->plan->service[service].file != SIZE_MAX || !director_get_check_result(d, check, &r, reason))
+                return false;
+        if (c->type == CHECK_POSTGRESQL || c->type == CHECK_MYSQL)
+                return r.reason == REASON_MISMATCH && r.detail;
+        return c->strict &&
+               (r.reason == REASON_MISMATCH || (r.reason == REASON_BAD_STATUS && r.detail == 503));
+}
+
+/* Only TCP guarantees a reply. One connection without a reply can be the client's fault. */
+static bool lacks_replies(const struct director *d, const struct plan_service *p, const struct real_server *r)
+{
+        const struct virtual_service *s = lb_table_find_service(&d->ipvs.last_read, &p->service.key);
+
+        r = s && s->key.protocol == IPPROTO_TCP ? lb_service_find_server(s, &r->ip, r->port) : NULL;
+        return r && r->forward == FORWARD_MASQ && r->weight > 0 && r->unanswered > 1;
+}
+
 /* Raises a problem for each failed server of the service. A server that belongs to several services is listed
  * once. Returns false if the list is full. */
 static bool raise_server_down_problems(const struct director *d, size_t service, struct server_list *listed,
@@ -159,7 +131,9 @@ static bool raise_server_down_problems(const struct director *d, size_t service,
         about.object = object;
         for (size_t i = 0; i < p->server_count; i++) {
                 const struct real_server *r = &p->server[i].real;
-                if (farm_find_failed_check(d->farm, service, i) == SIZE_MAX || is_server_listed(listed, r))
+                size_t check = farm_find_failed_check(d->farm, service, i);
+                if ((check == SIZE_MAX ? !lacks_replies(d, p, r) : has_other_role(d, service, check)) ||
+                    is_server_listed(listed, r))
                         continue;
                 if (listed->count == SEPARATE_PROBLEMS_MAX)
                         return false;
@@ -167,6 +141,9 @@ static bool raise_server_down_problems(const struct director *d, size_t service,
                 text_format(object, sizeof(object), "real %s", lb_endpoint_format(&r->ip, r->port, name));
                 if (describe_failure(d, service, i, failure))
                         problem_raise(&about, &problem_real_server_down, "%s", failure);
+                else
+                        problem_raise(&about, &problem_real_server_no_replies,
+                                      "%s gets connections, but no reply returns", name);
         }
         return true;
 }
@@ -227,18 +204,6 @@ static void on_nft_probed(void *user, int error, const char *text)
                 readiness_record_success(&d->readiness, instant_now());
 }
 
-static bool lacks_required_forwarding(const struct director *d, instant now,
-                                      char text[static FORWARDING_ERROR_SIZE])
-{
-        struct lb_table table;
-
-        if (farm_build_table(d->farm, now, &table) < 0)
-                return false;
-        bool blocked = director_forwarding_is_off(&table, text);
-        lb_table_free(&table);
-        return blocked;
-}
-
 /* Starts the readiness check, which tests whether this standby node could take over. The check always
  * verifies that IP forwarding is enabled if it is needed. With IPVS, nothing else is tested, because the
  * preloaded table proves that the kernel supports IPVS. With nftables, a standby node has no table, so the
@@ -248,7 +213,7 @@ static void start_readiness_check(struct director *d, instant now)
         char why[PLAN_ERROR_SIZE];
         bool nft = d->backend == &director_nft_backend;
 
-        if ((nft && !plan_is_supported_by_nft(d->plan, why)) || lacks_required_forwarding(d, now, why)) {
+        if ((nft && !plan_is_supported_by_nft(d->plan, why)) || plan_lacks_ip_forwarding(d->plan, why)) {
                 readiness_record_failure(&d->readiness, now, &problem_director_not_ready, "%s", why);
         } else if (!nft) {
                 readiness_record_success(&d->readiness, now);

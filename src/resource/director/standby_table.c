@@ -2,6 +2,8 @@
  * standby_table.h explains the rules. */
 #include "resource/director/standby_table.h"
 
+#include "base/parse.h"
+
 #include <errno.h>
 
 const char *standby_scope_name(enum standby_scope standing)
@@ -28,13 +30,27 @@ enum standby_scope standby_service_scope(const struct plan_service *p, standby_i
                                                                          : STANDBY_ALL_SERVERS;
 }
 
-/* Adds this node as the service's only server, with a nonzero weight and no connection limits. Its health is
- * ignored here, because the active director decides whether to send packets to it. */
-static int add_local_server(const struct plan_service *p, standby_is_local_fn *own, const void *user,
-                            struct virtual_service *to)
+/* dh, and a hash without `fallback`, drop a packet whose server has weight 0. sh has only 256 slots. */
+static bool skips_idle_servers(const struct virtual_service *s)
 {
+        return TEXT_IS_ONE_OF(s->scheduler, "sh", "mh") ? s->flags & SERVICE_SCHED_FLAG_1 && s->count < 128
+                                                        : strcmp(s->scheduler, "dh") != 0;
+}
+
+/* Makes this node the only server that gets connections, with a nonzero weight and no connection limits. Its health is
+ * ignored here, because the active director decides whether to send packets to it. */
+static int keep_packets_local(const struct plan_service *p, standby_is_local_fn *own, const void *user,
+                              struct virtual_service *to)
+{
+        size_t count = skips_idle_servers(to) ? to->count : 0;
         int error = 0;
 
+        to->count = 0;
+        for (size_t j = 0; j < count; j++) {
+                to->server[j].weight = 0;
+                if (!own(user, &to->server[j].ip))
+                        to->server[to->count++] = to->server[j];
+        }
         for (size_t j = 0; j < p->server_count && !error; j++) {
                 struct real_server r = p->server[j].real;
                 if (!is_local_non_nat_server(&p->server[j], own, user))
@@ -52,16 +68,12 @@ int standby_build_service(const struct farm *f, size_t i, instant now, standby_i
 {
         const struct plan_service *p = &farm_get_plan(f)->service[i];
         enum standby_scope standing = standby_service_scope(p, own, user);
-        int error;
+        int error =
+                standing == STANDBY_SERVICE_OMITTED ? -ENOENT : farm_build_service(f, i, now, ret_service);
 
-        if (standing == STANDBY_ALL_SERVERS)
-                return farm_build_service(f, i, now, ret_service);
-        if (standing == STANDBY_SERVICE_OMITTED)
-                return -ENOENT;
-        *ret_service = p->service;
-        ret_service->server = NULL;
-        ret_service->count = ret_service->capacity = 0;
-        error = add_local_server(p, own, user, ret_service);
+        if (error || standing == STANDBY_ALL_SERVERS)
+                return error;
+        error = keep_packets_local(p, own, user, ret_service);
         if (error)
                 lb_service_free_servers(ret_service);
         return error;

@@ -9,16 +9,15 @@
  *
  * The exception is a node that is itself a real server with direct routing or tunneling. The active director
  * sends it packets that are still addressed to the virtual IP. With the whole table, the node would balance
- * these packets a second time, and they would loop between the nodes. For such a service, the node's table
- * therefore lists only the node itself. The packets then stay on the node with any scheduler, and the
- * connections that the node served while it was active keep their server. */
+ * these packets a second time, and they would loop between the nodes. For such a service, the other servers
+ * therefore have weight 0, or are left out if the scheduler cannot skip them. */
 #pragma once
 
 #include "resource/director/server_farm.h"
 
 enum standby_scope {
         STANDBY_ALL_SERVERS,
-        /* The standby node lists only itself as a real server, so that packets from the active director are
+        /* The standby node gives only itself a weight, so that packets from the active director are
          * not balanced a second time. */
         STANDBY_SELF_ONLY,
         /* The standby node does not preload the service, because this node has its virtual IP without being

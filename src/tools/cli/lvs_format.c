@@ -73,7 +73,7 @@ static void print_standby_preload_note(const json_t *service, FILE *to)
 {
         if (json_has_string(service, "standing", "self"))
                 fprintf(to,
-                        "; this standby node is itself a real server, so the other real servers are added only when this node takes over the group");
+                        "; this standby node is itself a real server, so the other real servers get connections from it only when it takes over the group");
         else if (json_has_string(service, "standing", "out"))
                 fprintf(to,
                         "; this standby node already has the service's IP address, so the virtual service is added to the kernel's table only when this node takes over the group");

@@ -262,6 +262,23 @@ static void print_rejected_inputs(const struct import *im, FILE *to)
                 }
 }
 
+/* Only one director can synchronize connections, and no input says which network is private. */
+static void recommend_synchronization(struct import *im, const char *name)
+{
+        const struct import_item *first = NULL;
+
+        for (const struct import_item *group = im->root.first; group; group = group->next) {
+                const struct import_item *director = import_find_item(group, "director");
+                if (director && import_find_item(director, "sync-interface"))
+                        return;
+                first = first ? first : director;
+        }
+        if (first)
+                import_add_remark(
+                        im, REMARK_CHANGED, (struct input_location){name, 0}, first,
+                        "open connections are reset whenever this director moves; to keep them, set 'sync-interface' to an interface on a private network of the nodes");
+}
+
 enum import_result import_finish(struct import *im, const char *name, FILE *to, FILE *report)
 {
         struct output_validation validation = {im, name, false};
@@ -272,6 +289,7 @@ enum import_result import_finish(struct import *im, const char *name, FILE *to, 
                 print_rejected_inputs(im, report);
                 return IMPORT_FAILED;
         }
+        recommend_synchronization(im, name);
         FILE *memory = memory_stream_open(&text, &size);
         print_items(&(struct config_printer){memory, 1}, &im->root, 0);
         fclose(memory);

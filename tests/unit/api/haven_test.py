@@ -592,13 +592,10 @@ group lb {
 }
 """
 DIRECTORS = [  # failback, words of the director, of the first service; what becomes of connections
-    ("auto", "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1); "
-     "a quick failback can lose connections that are not yet synchronized to the returning node, so set failback = \"after 15s\" in the group"),
-    ('"after 20s"', "sync-interface = eth1", "", "established connections survive a failover (they are synchronized over eth1)"),
-    ("manual", "", "", "established connections are lost in a failover (except TCP connections of services that use scheduler sh or mh), "
-     "because sync-interface is not set"),
-    ("manual", "", "scheduler = mh", "established TCP connections survive a failover, because "
-     "the real server is chosen by a hash of the client address"),
+    ("auto", "sync-interface = eth1", "", "established connections survive a switchover, and a failover unless they are less than three "
+     "seconds old (they are synchronized over eth1)"),
+    ("manual", "", "", "established connections can be reset whenever the group moves, because sync-interface is not set"),
+    ("manual", "", "scheduler = mh", "established connections can be reset whenever the group moves, because sync-interface is not set"),
     ("manual", "backend = nft", "scheduler = mh", "uses nftables; most established TCP connections survive a failover"),
     ("manual", "backend = nft", "", "uses nftables; an established TCP connection survives a failover only if the real server "
      "sends the next packet before the client does, or if the scheduler is sh or mh"),

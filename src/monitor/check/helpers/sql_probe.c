@@ -124,7 +124,7 @@ short sql_probe_wait_socket(int fd, short events, int timeout_ms)
         return p.revents;
 }
 
-void sql_probe_exit(enum probe_reason reason, const char *format, ...)
+void sql_probe_exit(int reason, const char *format, ...)
 {
         char text[PROBE_MESSAGE_SIZE];
         va_list args;
@@ -134,7 +134,7 @@ void sql_probe_exit(enum probe_reason reason, const char *format, ...)
         va_end(args);
         text[strcspn(text, "\r\n")] = '\0';
         puts(text);
-        exit(SQL_PROBE_EXIT_BASE + (int)reason);
+        exit(SQL_PROBE_EXIT_BASE + reason);
 }
 
 void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, const char *value)
@@ -144,7 +144,8 @@ void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, cons
                                value == NULL ? 0 : probe_utf8_prefix_length(value, 100),
                                value == NULL ? "" : value);
         if (value == NULL)
-                sql_probe_exit(REASON_MISMATCH, "the query returned no rows");
-        sql_probe_exit(pattern_matches(settings->expect, value, strlen(value)) ? REASON_OK : REASON_MISMATCH,
+                sql_probe_exit(SQL_PROBE_OTHER_RESULT, "the query returned no rows");
+        sql_probe_exit(pattern_matches(settings->expect, value, strlen(value)) ? REASON_OK
+                                                                               : SQL_PROBE_OTHER_RESULT,
                        "'%.*s'", probe_utf8_prefix_length(value, 100), value);
 }

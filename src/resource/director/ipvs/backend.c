@@ -15,10 +15,7 @@
 
 /* --- Sysctls --- */
 
-/* Sets the sysctls in net.ipv4.vs that a director needs. These settings are shared by all users of IPVS in
- * the network namespace. */
-
-/* Sets net.ipv4.vs.NAME to `value`. A failure is logged together with its `consequence`. */
+/* Sets net.ipv4.vs.NAME to `value`, for all users of IPVS. A failure is logged together with its `consequence`. */
 static void ipvs_set_sysctl(const char *name, const char *value, const char *consequence)
 {
         const char *path = PATH_FORMAT("/proc/sys/net/ipv4/vs/%s", name);
@@ -32,8 +29,7 @@ static void ipvs_set_sysctl(const char *name, const char *value, const char *con
 
 /* Enables the sysctls `sloppy_tcp` and `sloppy_sctp` if any service uses a hashing scheduler (sh or mh).
  * These sysctls let the kernel choose a server for a packet from the middle of a connection. After a
- * failover, the hash selects the same server as before, so even a connection that was never synchronized
- * survives. */
+ * failover, the hash often selects the same server as before, which saves a connection that was never synchronized. */
 static void enable_sloppy_mode_if_hashing(const struct director *d)
 {
         bool hashed = false;
@@ -89,18 +85,7 @@ static void enable_connection_expiry(const struct director *d)
                         path, strerror(-error));
 }
 
-/* Applies the sysctls that the director's virtual services require. Called after the IPVS table has been set
- * up. */
-static void director_apply_ipvs_sysctls(const struct director *d)
-{
-        enable_sloppy_mode_if_hashing(d);
-        enable_connection_expiry(d);
-}
-
 /* --- Connection synchronization --- */
-
-/* Controls the kernel's IPVS sync daemons, which let connections survive a failover. The master daemon sends
- * connection state, and the backup daemon receives it. */
 
 /* Configures when the kernel sends a connection's state to the standby node (ip_vs_sync_conn_needed()). By
  * default, the kernel does so at exactly the 3rd packet and then every 50 packets. One retransmission can
@@ -125,6 +110,7 @@ static void director_set_sync_daemon(struct director *d, enum sync_role role, bo
 
         if (!d->setup.sync.interface[0] || !d->ipvs.kernel.socket || d->setup.never_active)
                 return;
+        director_begin_sync(d);
         error = ipvs_read_sync_daemons(&d->ipvs.kernel, there);
         if (!error && run != there[role].running) {
                 if (run)
@@ -138,6 +124,14 @@ static void director_set_sync_daemon(struct director *d, enum sync_role role, bo
                         role == SYNC_MASTER ? "to the standby node" : "from the active node",
                         d->setup.sync.interface, strerror(-error));
         d->ipvs.sync_error[role] = error;
+}
+
+/* The kernel drops the connections of a removed server, and ties none to a server that is added later. */
+static void request_replay_for_added_servers(struct director *d, const struct lb_change_list *c)
+{
+        for (size_t i = 0; i < c->count; i++)
+                if (c->change[i].type == CHANGE_SERVER_ADD)
+                        d->ipvs.parts = d->ipvs.has_connections = false;
 }
 
 /* --- The backend --- */
@@ -226,6 +220,19 @@ static void report_table_restored(struct director *d)
         d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE, text);
 }
 
+static void count_unanswered_connections(struct virtual_service *s, const struct lb_table *last)
+{
+        const struct virtual_service *before = lb_table_find_service(last, &s->key);
+
+        for (size_t i = 0; before && i < s->count; i++) {
+                struct real_server *r = &s->server[i];
+                const struct real_server *was = lb_service_find_server(before, &r->ip, r->port);
+                if (was && r->traffic.packets_out == was->traffic.packets_out &&
+                    r->traffic.connections >= was->traffic.connections)
+                        r->unanswered = was->unanswered + r->traffic.connections - was->traffic.connections;
+        }
+}
+
 /* Records a successful update of the kernel's table. The desired table becomes the cached table `d->actual`.
  * If this task has read the kernel's table, that copy is kept in `d->ipvs.last_read`, because it has the
  * traffic counters. */
@@ -240,6 +247,8 @@ static void update_cached_table(struct director *d)
                         d->verify_due = INSTANT_LONG_AGO;
         } else {
                 d->verify_due = instant_add(d->now, TABLE_VERIFY_INTERVAL);
+                for (size_t i = 0; i < d->actual.count; i++)
+                        count_unanswered_connections(&d->actual.service[i], &d->ipvs.last_read);
                 lb_table_free(&d->ipvs.last_read);
                 d->ipvs.last_read = d->actual;
                 d->counters_read_at = d->now;
@@ -276,9 +285,12 @@ static void complete_task(struct director *d)
                 report_table_restored(d);
         for (size_t i = 0; i < d->ipvs.changes.count && d->setup.on_change; i++)
                 d->setup.on_change(d->setup.user, &d->ipvs.changes.change[i]);
-        d->active = d->active || d->task == TASK_START;
-        if (d->task == TASK_START || d->plan_changed)
-                director_apply_ipvs_sysctls(d);
+        request_replay_for_added_servers(d, &d->ipvs.changes);
+        d->ipvs.has_served = d->active = d->active || d->task == TASK_START;
+        if (d->task == TASK_START || d->plan_changed) {
+                enable_sloppy_mode_if_hashing(d);
+                enable_connection_expiry(d);
+        }
         update_cached_table(d);
         if (d->task != TASK_STOP)
                 director_set_sync_daemon(d, d->active ? SYNC_MASTER : SYNC_BACKUP, true);
@@ -450,6 +462,9 @@ static void reset_task_state(struct director *d)
         d->ipvs.task_serial = d->task_serial;
         if (d->task == TASK_STOP)
                 director_set_sync_daemon(d, SYNC_MASTER, false);
+        if (d->ipvs.has_served && !d->active)
+                director_hand_connections_over(d);
+        d->ipvs.has_served = d->active;
 }
 
 static void step_task(struct director *d)
@@ -497,6 +512,7 @@ static void finish_batch(struct director *d, struct update_batch *batch, bool ma
 {
         if (made)
                 director_report_changes(d, &batch->changes);
+        request_replay_for_added_servers(d, &batch->changes);
         for (size_t i = 0; i < batch->count; i++) {
                 lb_service_free_servers(made ? batch->service[i].actual : &batch->service[i].wanted);
                 if (made)
@@ -534,9 +550,9 @@ static void maintain_table(struct director *d)
                 director_begin_task(d, TASK_VERIFY);
 }
 
-static instant no_deadline(const struct director *d)
+static bool is_busy(const struct director *d)
 {
-        return INSTANT_NEVER;
+        return d->ipvs.is_handing_over;
 }
 
 /* --- status information --- */
@@ -587,6 +603,8 @@ static int read_table(struct director *d, struct lb_table *ret_table, size_t *re
 
 static void free_backend(struct director *d)
 {
+        if (d->ipvs.sync)
+                director_end_sync(d->ipvs.sync);
         ipvs_close(&d->ipvs.kernel);
         lb_change_list_free(&d->ipvs.changes);
         lb_table_free(&d->ipvs.owned);
@@ -598,9 +616,7 @@ bool director_ipvs_is_available(struct director *d)
         return d->ipvs.kernel.socket || ipvs_open(&d->ipvs.kernel) != -ENOENT;
 }
 
-/* Prepares a standby node by starting the IPVS sync daemon that receives connection state from the active
- * director. A kernel without IPVS is not reported here. IPVS is opened again when the table is set up, and
- * the error is reported then. */
+/* Begins to receive connections. A kernel without IPVS is reported only when the table is set up. */
 static void prepare_standby(struct director *d)
 {
         struct lb_table kept;
@@ -644,6 +660,6 @@ const struct director_backend_ops director_ipvs_backend = {
         .remove_standby_table = remove_standby_table,
         .step_task = step_task,
         .maintain_table = maintain_table,
-        .next_deadline = no_deadline,
+        .is_busy = is_busy,
         .read_table = read_table,
 };

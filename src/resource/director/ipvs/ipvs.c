@@ -123,16 +123,6 @@ static void ipvs_put_sync_daemon(struct nlmsghdr *request, enum sync_role role, 
         if (d) {
                 mnl_attr_put_strz(request, IPVS_DAEMON_ATTR_MCAST_IFN, d->interface);
                 mnl_attr_put_u32(request, IPVS_DAEMON_ATTR_SYNC_ID, d->id);
-                if (d->size)
-                        mnl_attr_put_u16(request, IPVS_DAEMON_ATTR_SYNC_MAXLEN, d->size);
-                if (d->group.family == AF_INET)
-                        mnl_attr_put(request, IPVS_DAEMON_ATTR_MCAST_GROUP, 4, d->group.bytes);
-                else if (d->group.family == AF_INET6)
-                        mnl_attr_put(request, IPVS_DAEMON_ATTR_MCAST_GROUP6, 16, d->group.bytes);
-                if (d->port)
-                        mnl_attr_put_u16(request, IPVS_DAEMON_ATTR_MCAST_PORT, d->port);
-                if (d->hops)
-                        mnl_attr_put_u8(request, IPVS_DAEMON_ATTR_MCAST_TTL, d->hops);
         }
         mnl_attr_nest_end(request, nest);
 }
@@ -320,15 +310,8 @@ static void ipvs_parse_sync_daemon(const struct nlmsghdr *message, struct sync_d
         struct sync_daemon d = {
                 .running = true,
                 .id = (uint8_t)get_integer(by[IPVS_DAEMON_ATTR_SYNC_ID]),
-                .size = (uint16_t)get_integer(by[IPVS_DAEMON_ATTR_SYNC_MAXLEN]),
-                .port = (uint16_t)get_integer(by[IPVS_DAEMON_ATTR_MCAST_PORT]),
-                .hops = (uint8_t)get_integer(by[IPVS_DAEMON_ATTR_MCAST_TTL]),
         };
         get_string(by[IPVS_DAEMON_ATTR_MCAST_IFN], d.interface, sizeof(d.interface));
-        if (by[IPVS_DAEMON_ATTR_MCAST_GROUP6])
-                d.group = get_ip(by[IPVS_DAEMON_ATTR_MCAST_GROUP6], AF_INET6);
-        else if (by[IPVS_DAEMON_ATTR_MCAST_GROUP])
-                d.group = get_ip(by[IPVS_DAEMON_ATTR_MCAST_GROUP], AF_INET);
         uint64_t state = get_integer(by[IPVS_DAEMON_ATTR_STATE]);
         if (state == IP_VS_STATE_MASTER)
                 daemon[SYNC_MASTER] = d;

@@ -51,10 +51,6 @@ struct sync_daemon {
         /* The IPVS sync ID. The master daemon sends it with each message, and the backup daemon accepts only
          * messages with this ID, or all messages if it is 0. */
         uint8_t id;
-        uint16_t size;   /* message size in bytes; 0 for the kernel's default */
-        struct ip group; /* multicast group; family 0 for the kernel's default, 224.0.0.81 */
-        uint16_t port;   /* 0 for the kernel's default, 8848 */
-        uint8_t hops;    /* multicast TTL; 0 for the kernel's default, 1 */
 };
 
 /* Reads the state of both sync daemons into `ret_daemon`, which is indexed by enum sync_role. */

@@ -632,6 +632,11 @@ static void director_resource_set_ready(struct resource *r, bool is_ready, bool 
         director_set_eligible(as_director_resource(r)->director, is_ready && can_start(r), held);
 }
 
+static bool director_resource_delays_switchover(struct resource *r, struct engine_epoch epoch)
+{
+        return director_awaits_connections(as_director_resource(r)->director);
+}
+
 static void director_resource_teardown(struct resource *r)
 {
         director_remove_standby_table(as_director_resource(r)->director);
@@ -688,8 +693,15 @@ static void compare_file_with_other_nodes(struct resource *r, size_t file, const
 static void director_resource_report_problems(struct resource *r, const struct problem_sink *to)
 {
         struct director_resource *d = as_director_resource(r);
+        const struct engine_setup *setup = &r->context->setup;
 
-        for (size_t i = 0; r->context->setup.notes && i < director_get_plan(d->director)->file_count; i++)
+        for (int i = 0; i < (int)setup->config->node_count; i++)
+                if (i != setup->self && director_lacks_connections(d->director) &&
+                    resource_is_allowed_on(r, i) && !setup->is_heartbeat_overdue(setup->user, i))
+                        problem_raise(to, &problem_director_not_synchronized,
+                                      "the connections of the other directors do not arrive on %s",
+                                      r->config.director->sync_interface);
+        for (size_t i = 0; setup->notes && i < director_get_plan(d->director)->file_count; i++)
                 compare_file_with_other_nodes(r, i, to);
         if (!can_start(r)) {
                 problem_raise(to, &problem_ldirectord_file_invalid, "the director cannot start: %s",
@@ -728,6 +740,7 @@ const struct resource_ops resource_ops_director = {
         .probe = director_resource_probe,
         .reconfigure = director_resource_reconfigure,
         .set_ready = director_resource_set_ready,
+        .delays_switchover = director_resource_delays_switchover,
         .teardown = director_resource_teardown,
         .report_problems = director_resource_report_problems,
 };

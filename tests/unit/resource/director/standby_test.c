@@ -117,10 +117,35 @@ static void test_standby_table_omits_locally_served_services(void **state)
                 assert_row(&rows[i]);
 }
 
+static void test_other_servers_stay_with_weight_0_if_the_scheduler_skips_them(void **state)
+{
+        static const struct {
+                const char *scheduler;
+                uint32_t flags;
+                size_t count;
+        } rows[] = {{"wlc", 0, 3}, {"sh", SERVICE_SCHED_FLAG_1, 3}, {"mh", 0, 1}, {"dh", 0, 1}};
+
+        for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+                struct director_plan plan;
+                struct farm *farm = make(FORWARD_DIRECT, 0, &plan);
+                struct virtual_service s;
+                farm_set_drained(farm, &plan.service[0].server[2].real.ip, 0, false);
+                snprintf(plan.service[0].service.scheduler, SCHEDULER_SIZE, "%s", rows[i].scheduler);
+                plan.service[0].service.flags = rows[i].flags;
+                assert_int_equal(standby_build_service(farm, 0, INSTANT_LONG_AGO, own, " 10.0.0.1 ", &s), 0);
+                assert_int_equal(s.count, rows[i].count);
+                for (size_t k = 0; k < s.count; k++)
+                        assert_int_equal(s.server[k].weight, k == 0 ? 4 : 0);
+                lb_service_free_servers(&s);
+                farm_free(farm);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(test_standby_table_omits_locally_served_services),
+                cmocka_unit_test(test_other_servers_stay_with_weight_0_if_the_scheduler_skips_them),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -121,6 +121,7 @@ def test_ldirectord(tmp_path):
     assert "fallback-forward = direct" in text and "persistence = 600s" in text and "failed = quiesce" in text
     assert "virtual mark:7" in text and "emailalert" in report
     assert text.count("alert mail") == 1 and "ops@example.org" in text
+    assert "set 'sync-interface'" in report
 
 
 def test_heartbeat_imports_the_mail_settings_of_ldirectord(tmp_path):
@@ -137,6 +138,7 @@ def test_heartbeat_imports_the_mail_settings_of_ldirectord(tmp_path):
     assert "from = lb@example.org" in first and "server = smtp://mx.example.org" in first and "every = 3600s" in first
     assert "for = {%s}" % re.search(r"^group (\S+)", text, re.M)[1] in first
     assert "ha.d/lost" in report and "if the file has 'emailalert'" in " ".join(report.split())
+    assert report.count("set 'sync-interface'") == 1
 
 
 def test_pacemaker_as_xml(tmp_path):

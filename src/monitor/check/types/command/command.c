@@ -195,6 +195,10 @@ static void evaluate_exit_status(struct probe *p, int status, struct probe_resul
         if (WIFSIGNALED(status)) {
                 result->reason = REASON_KILLED;
                 result->detail = WTERMSIG(status);
+        } else if ((c->type == CHECK_POSTGRESQL || c->type == CHECK_MYSQL) &&
+                   WEXITSTATUS(status) == SQL_PROBE_EXIT_BASE + SQL_PROBE_OTHER_RESULT) {
+                result->reason = REASON_MISMATCH;
+                result->detail = 1;
         } else {
                 result->reason = reason_from_exit_status(c, WEXITSTATUS(status));
                 result->detail = result->reason == REASON_COMMAND_FAILED ? WEXITSTATUS(status) : 0;
