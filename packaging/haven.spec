@@ -155,6 +155,7 @@ fi
 %files
 %{_sbindir}/havend
 %{_libexecdir}/haven/haven-*
+%exclude %{_libexecdir}/haven/haven-join
 %exclude %{_libexecdir}/haven/haven-mirror
 %exclude %{_libexecdir}/haven/haven-witness
 %dir %{preload_dir}
@@ -165,6 +166,8 @@ fi
 %{firewalld_services}/haven-web.xml
 
 %files common
+%dir %{_libexecdir}/haven
+%{_libexecdir}/haven/haven-join
 %license COPYING
 %doc README.md
 %{_datadir}/doc/haven
