@@ -420,6 +420,7 @@ groups only if those groups have no node in common.
 A unit that fails, or that you stop with *systemctl*, is restarted according to the group's *restart* setting. If systemd itself restarts
 the unit (Restart=), haven counts a failure only if the unit is not running stably again within *start-timeout*. The same applies to
 *systemctl freeze*. *systemctl restart* is no failure if it ends within *stop-timeout* plus *start-timeout*; see also *haven-checks*(7).
+A package that stops the unit has as long to start it. haven enables the unit meanwhile, because Debian's packages start no disabled unit.
 Starts by haven do not count toward the unit's StartLimitBurst=.
 
 haven reports a unit that someone starts on another node. With *exclusive = data*, it also stops the unit there, except in maintenance mode,

@@ -11,3 +11,6 @@ pid_t proc_next_pid(DIR *proc);
 
 /* Reads the command name of a process. Returns false and stores "" if the name cannot be read. */
 bool proc_read_name(pid_t pid, char *name, size_t size);
+
+/* Returns whether packages are being installed. apt runs dpkg several times, with pauses in between. */
+bool proc_is_package_manager_running(void);

@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "resource/database/operation.h"
 
-#include <dirent.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,18 +31,6 @@ static struct {
 } upgrade;
 static uint64_t stopped_until;
 
-static bool is_package_manager_running(void)
-{
-        auto_closedir DIR *proc = opendir("/proc");
-        char name[32];
-
-        for (pid_t pid; (pid = proc_next_pid(proc));)
-                if (proc_read_name(pid, name, sizeof(name)) &&
-                    text_has_word("dpkg rpm dnf dnf5 dnf-automatic yum zypper", name))
-                        return true;
-        return false;
-}
-
 static void check_program(void)
 {
         static const char suffix[] = " (deleted)";
@@ -53,7 +40,7 @@ static void check_program(void)
         ssize_t n = readlink(PATH_FORMAT("/proc/%d/exe", (int)upgrade.pid), program, PATH_MAX - 1) -
                     (ssize_t)strlen(suffix);
         program[n > 0 && memcmp(program + n, suffix, strlen(suffix)) == 0 ? n : 0] = '\0';
-        if (program[0] && (!was_replaced || access(program, X_OK) != 0 || is_package_manager_running()))
+        if (program[0] && (!was_replaced || access(program, X_OK) != 0 || proc_is_package_manager_running()))
                 upgrade.quiet_since = data_now_ms();
 }
 
@@ -88,7 +75,7 @@ void data_upgrade_inspect(struct data_context *d)
         uint64_t now = data_now_ms();
         char text[DATA_WARNING_SIZE];
 
-        if ((d->unit_request == DATA_UNIT_STOP || now < stopped_until) && is_package_manager_running())
+        if ((d->unit_request == DATA_UNIT_STOP || now < stopped_until) && proc_is_package_manager_running())
                 stopped_until = now + REPLICA_QUIET_MS;
         if (upgrade.pid != d->inspection.pid)
                 upgrade = (typeof(upgrade)){.pid = d->inspection.pid};

@@ -7,12 +7,15 @@
  *
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
  * come back, and has recovered once it stays up for a while. An operator's restart also gets `stop-timeout`, and
- * excuses the group's health checks. */
+ * excuses the group's health checks. So does a package that stops the unit and starts it later. */
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/duration.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/problem/readiness.h"
 #include "base/problem/types.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/prerequisites.h"
@@ -44,6 +47,7 @@ struct service_resource {
         instant unstable_since;
         bool up; /* The systemd unit was active at the last query. Used only while `unstable_since` is set. */
         bool stopped_externally; /* The systemd unit was stopped outside haven, and no job is starting it. */
+        bool awaits_package;     /* That stop happened during the installation of packages. */
         bool frozen_externally;  /* The unit was frozen outside haven when it was last seen not up. */
         /* The descriptor of the file whose lock keeps the unit running at system shutdown
          * (systemd_unit_delay_shutdown()), or -1. */
@@ -79,6 +83,7 @@ static inline struct service_resource *as_service_resource(struct resource *r)
  * might stop the unit and havend together, which is not a failure. The delay gives havend time to begin stopping
  * the group. */
 #define EXTERNAL_STOP_GRACE       span_ms(500)
+#define PACKAGE_MANAGER_PAUSE_MAX span_s(5)
 #define LOAD_STATE_QUERY_INTERVAL span_s(20)
 
 /* Checks whether this node could start a `service` resource: systemd must be reachable and able to load the
@@ -259,8 +264,24 @@ static void acquire_shutdown_lock(struct service_resource *s)
                 systemd_unit_delay_shutdown(s->unit, path);
 }
 
+/* A Debian package starts only an enabled unit. The link enables the unit for a target that does not exist. */
+static void set_awaits_package(struct service_resource *s, bool awaits)
+{
+        const char *unit = s->r.config.service.unit;
+        const char *link = PATH_FORMAT("/run/systemd/system/haven-upgrade.target.wants/%s", unit);
+
+        s->awaits_package = awaits;
+        if (awaits) {
+                directory_create_parents(link);
+                (void)!symlink(PATH_FORMAT("../%s", unit), link);
+        } else {
+                unlink(link);
+        }
+}
+
 static void reset_operation_state(struct service_resource *s)
 {
+        set_awaits_package(s, false);
         loop_timer_cancel(s->retry_timer);
         s->command_sent = s->stopped_externally = s->external_job_seen = s->crashed = false;
         s->r.external_restart_end = INSTANT_LONG_AGO;
@@ -472,17 +493,38 @@ static void track_external_restart(struct service_resource *s, const struct syst
                 *end = instant_now();
 }
 
+/* Postpones the failure of a unit that was stopped outside haven, for as long as a package might start it. */
+static void wait_for_package(struct service_resource *s, instant now)
+{
+        struct resource *r = &s->r;
+        instant end =
+                instant_add(s->unstable_since, span_add(r->config.stop_timeout, r->config.start_timeout));
+
+        if (instant_before(now, end) && proc_is_package_manager_running()) {
+                set_awaits_package(s, true);
+                r->external_restart_end = INSTANT_NEVER;
+                resource_set_timeout(r, PACKAGE_MANAGER_PAUSE_MAX);
+        }
+        if (s->awaits_package)
+                loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+}
+
 static void handle_unit_state_while_started(struct service_resource *s,
                                             const struct systemd_unit_state *state)
 {
         struct resource *r = &s->r;
-        bool was_stable = s->unstable_since.us == 0, was_up = s->up;
+        bool was_stable = s->unstable_since.us == 0, was_up = s->up, was_stopped = s->stopped_externally;
         bool frozen_externally = state->frozen && r->freeze_state == RESOURCE_THAWED && !s->freezer_busy;
         instant now = instant_now();
 
         s->up = is_unit_up(state) && !frozen_externally;
-        if (is_unit_down(state) && s->stopped_externally)
+        if (is_unit_down(state) && was_stopped) {
+                if (s->awaits_package)
+                        wait_for_package(s, now);
                 return;
+        }
+        if (s->awaits_package)
+                set_awaits_package(s, false);
         s->stopped_externally =
                 is_unit_down(state) && s->external_job_seen && !strcmp(state->active, "inactive");
         if (s->stopped_externally) {
@@ -490,6 +532,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
                             r->config.service.unit);
                 resource_set_timeout(r, EXTERNAL_STOP_GRACE);
                 s->unstable_since = was_stable ? now : s->unstable_since;
+                wait_for_package(s, now);
                 return;
         }
         if (is_unit_down(state) || s->stuck) {
@@ -509,7 +552,7 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
         text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.service.unit, state->active,
                     frozen_externally ? "frozen outside of haven" : state->sub);
-        if (was_stable)
+        if (was_stable || was_stopped)
                 s->unstable_since = now;
         else if (!was_up)
                 return;
@@ -653,6 +696,8 @@ static void on_unit_changed(void *user)
 {
         struct service_resource *s = user;
 
+        if (s->awaits_package)
+                return; /* The inactive unit is polled instead, for the reason below. */
         switch (s->r.state) {
         case RESOURCE_PROBING:
         case RESOURCE_STARTING:

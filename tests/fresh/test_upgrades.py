@@ -1,0 +1,48 @@
+"""Upgrades of packages whose services haven runs."""
+import json
+
+from lab import wait_for
+
+CONFIG = """cluster shop { }
+node alpha { address = {192.168.0.1} }
+group app {
+    nodes = {alpha}
+    service app { }
+    check command { command = "/usr/bin/test -e /run/app" }
+}
+"""
+# The scripts make the calls of dh_installsystemd --no-restart-after-upgrade. The upgrade lasts until the test lets it continue.
+PACKAGE = r"""mkdir -p app/DEBIAN app/lib/systemd/system; cd app
+printf '[Service]\nExecStart=/usr/bin/sleep infinity\nRuntimeDirectory=app\n[Install]\nWantedBy=multi-user.target\n' \
+    >lib/systemd/system/app.service
+printf 'Package: app\nVersion: 1\nArchitecture: all\nMaintainer: root\nDescription: a service\n' >DEBIAN/control
+printf '#!/bin/sh\ndeb-systemd-invoke stop app.service\n' >DEBIAN/prerm
+printf '#!/bin/sh\nwhile [ -e /run/hold ]; do sleep 0.1; done; systemctl daemon-reload; deb-systemd-invoke start app.service\n' \
+    >DEBIAN/postinst
+chmod 755 DEBIAN DEBIAN/p*; cd ..; dpkg-deb -b app app.deb; dpkg -i app.deb"""
+
+
+def test_a_package_may_stop_its_service_and_start_it_later(debian):
+    def kinds():
+        return [json.loads(line)["kind"] for line in alpha.sh("haven events --json -n 1000").stdout.splitlines()]
+
+    def wait_check(state):
+        wait_for(lambda: state in alpha.sh("haven checks", check=False).stdout, 60, "the check is" + state, 0.5)
+
+    alpha = debian.add("alpha", 1)
+    alpha.sh(PACKAGE)
+    alpha.write("/etc/haven/haven.conf", CONFIG)
+    alpha.sh("haven keygen; haven init; systemctl start havend")
+    wait_check(" up ")
+
+    alpha.sh("touch /run/hold; systemd-run -u upgrade dpkg -i /root/app.deb")
+    wait_for(lambda: {"check-down", "group-broken"} & set(kinds()), 60, "haven notices the stop", 0.5)
+    assert "group-broken" not in kinds()
+    assert alpha.sh("systemctl is-active app", check=False).stdout == "inactive\n"
+    alpha.sh("rm /run/hold")
+    wait_check(" up ")
+    wait_for(lambda: alpha.sh("systemctl is-enabled app", check=False).stdout == "disabled\n", 30, "the unit is disabled again", 0.5)
+    assert "group-broken" not in kinds()
+
+    alpha.sh("dpkg -r app")
+    wait_for(lambda: "group-broken" in kinds(), 60, "a service that no package starts again has failed", 0.5)
