@@ -43,7 +43,7 @@ bool planned_is_pinned(const struct cluster *c, uint8_t g)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
                 uint8_t member = (uint8_t)__builtin_ctzll(unit);
-                const struct assignment *a = is_replicated(c, member) ? group_assignment(c, member) : NULL;
+                const struct assignment *a = group_assignment(c, member);
                 if (a && a->owner != NODE_NONE && runs_on(c, member, a->owner) &&
                     cluster_group_report(c, a->owner, member).pinned)
                         return true;

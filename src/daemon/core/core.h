@@ -621,7 +621,7 @@ void core_start_times_load(struct core *core);
 void core_record_group_start(struct core *core, int group);
 /* Reorders core->started when a reload has replaced core->config, which can change the indices of groups. */
 void core_start_times_reindex(struct core *core, const struct config *old);
-/* Returns whether the service that the check tests may still be starting, so that a refused connection must
+/* Returns whether the service that the check tests may still be starting, so that a refusal or a timeout must
  * not count as a failure. That is the case until the check first passes after the group's start, but at most
  * until the start timeout expires. */
 bool core_check_in_startup_grace(const struct core *core, int group, int check);

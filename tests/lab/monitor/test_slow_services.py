@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from lab import pages, wait_for
+from lab import now, pages, wait_for
 from lab.haven import NO_DEATH
 from lab.health import wait_cleared, wait_problem
 from lab.tools import build
@@ -68,6 +68,28 @@ def test_slow_pages_and_maintenance_restart_nothing_and_a_hang_does(lab, cluster
         wait_for(lambda n=restarts: count(c, {"group-restarted"}) > n, 30, "a restart after: " + fault)
         pages.set_mode(control(lab), "")
         wait_check(c["alpha"], " up ")
+
+
+def test_a_service_may_warm_up_for_its_start_timeout(lab, cluster):
+    process = 'process shop { command = "%s"  start-timeout = 25s }\n' % " ".join(command(lab))
+    c = cluster(service=None, timing=NO_DEATH, groups=[group(process + CHECK % "")])
+    pages.set_mode(control(lab), "hang")
+    began = now()
+    c.start()
+    wait_for(lambda: count(c, {"group-broken"}), 60, "a service that never answers has failed", 0.5)
+    assert now() - began > 25
+
+
+def test_a_move_waits_for_the_end_of_a_maintenance_page(lab, cluster):
+    c = cluster(service=None, timing=NO_DEATH, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    before = start(c)
+    pages.set_mode(control(lab), "maintenance")
+    wait_check(c["alpha"], " down ", "Retry-After")
+    refused = c["alpha"].haven("move", "web", "beta", check=False)
+    assert refused.returncode == 1 and "maintenance page; nothing was changed" in refused.stderr, refused
+    assert count(c, HARM) == before
+    pages.set_mode(control(lab), "")
+    c.move_when_fit("web", "beta")
 
 
 def test_report_only_check_neither_restarts_nor_prevents_a_move(lab, cluster):

@@ -38,7 +38,7 @@ const char *core_describe_node_obstacle(const struct core *core, const struct cl
                        : "its capacity or a constraint leaves no room for the group";
 }
 
-static const char *describe_pin(const struct core *core, uint8_t owner)
+static const char *describe_pin(const struct core *core, const struct cluster_group *g, uint8_t owner)
 {
         const struct problem_list *list = core_problems_get_list(core);
 
@@ -46,7 +46,9 @@ static const char *describe_pin(const struct core *core, uint8_t owner)
                 if (strcmp(p->code, "data-outside-source") == 0 &&
                     strcmp(p->node, core->config->node[owner].name) == 0)
                         return p->cause;
-        return "a long write is in progress on the primary, and a switchover would have to wait for its rollback";
+        return g->replicated
+                       ? "a switchover would abort a long write on the primary, or the work behind a maintenance page"
+                       : "a switchover would abort the work behind its maintenance page";
 }
 
 bool core_describe_outage(const struct core *core, struct planned_obstacle obstacle, uint8_t node, char *text,
@@ -62,7 +64,7 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
                 text_format(
                         text, size,
                         "group %s cannot move now: %s; nothing was changed; to move it anyway, add --force",
-                        g->name, describe_pin(core, obstacle.target));
+                        g->name, describe_pin(core, g, obstacle.target));
                 return true;
         }
         for (uint8_t i = 0; i < g->node_count; i++) {

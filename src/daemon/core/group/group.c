@@ -443,9 +443,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 set_tolerated_checks(core, group, core->started[group].tolerated_checks & ~bit, text);
                 break;
         case CHECK_STATE_DOWN:
-                /* A refused connection can mean that the server is still starting. Any other failure counts
-                 * immediately. */
-                if (result->reason == REASON_REFUSED &&
+                /* A server that is still starting refuses connections, or accepts them and answers late. */
+                if ((result->reason == REASON_REFUSED || result->reason == REASON_RESPONSE_TIMEOUT) &&
                     core_check_in_startup_grace(core, group, (int)(check - g->check))) {
                         restart_check(core, check);
                         break;

@@ -121,12 +121,27 @@ static enum verification verify_running_group(struct core *core, int group, inst
         return passed ? VERIFICATION_PASSED : v->has_failed ? VERIFICATION_FAILED : VERIFICATION_PENDING;
 }
 
+/* The application is probably being updated, and the target of a switchover would show the same page. */
+static bool shows_maintenance_page(const struct core *core, const struct config_group *g)
+{
+        char unused[REASON_TEXT_SIZE];
+        struct check_result result;
+
+        for (size_t i = 0; core->checker && i < g->check_count; i++)
+                if (!g->check[i].everywhere && !g->check[i].report_only &&
+                    checker_get_result(core->checker, g->check[i].id, &result, unused) &&
+                    result.condition == CONDITION_MAINTENANCE)
+                        return true;
+        return false;
+}
+
 static bool is_pinned(const struct core *core, int group)
 {
         const struct replica_view *view =
                 core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
 
-        return view && (view->status.long_write || view->status.warning[DATA_WARN_OUTSIDE_SOURCE][0]);
+        return (view && (view->status.long_write || view->status.warning[DATA_WARN_OUTSIDE_SOURCE][0])) ||
+               shows_maintenance_page(core, &core->config->group[group]);
 }
 
 void core_verification_update(struct core *core)
