@@ -116,13 +116,13 @@ def test_routine_work_sends_no_mail_until_a_node_stays_away(lab, cluster, post):
     start(c)
 
     def shut_down():
-        c["alpha"].haven("standby", "alpha")
-        c.wait_group("web", "beta")
         assert c["alpha"].stop() == 0
+        c.wait_group("web", "beta", names=["beta"])
         c.power_cut("alpha")
         wait_problem(c, "node-offline", node="alpha")
         quiet_for(AFTERMATH)
 
+    c["alpha"].haven("standby", "alpha")
     shut_down()
     c.power_on("alpha")
     c.wait_node("alpha", "standby")
@@ -246,7 +246,7 @@ def test_silence_withholds_a_failure_until_it_ends(lab, cluster):
     assert "has no failure" in c.haven("ack", "lb", check=False).stderr
     c["alpha"].haven("silence", "1h", host, "beta")
     site.echoes[0].kill()
-    assert c["beta"].stop() == 0
+    c.power_cut("beta")
     for code in ("real-server-down", "node-offline"):
         wait_problem(c, code)
     quiet_for(AFTERMATH)

@@ -20,7 +20,7 @@
 #define CONSEQUENCE_BEFORE span_s(15)
 #define CONSEQUENCE_AFTER  span_s(120)
 #define CONSEQUENCE_GRACE  span_s(40)  /* How long a consequence may outlast its cause unannounced. */
-#define PLANNED_WORK_MAX   span_s(600) /* How long a node in standby may be offline or have a problem. */
+#define PLANNED_WORK_MAX   span_s(600) /* How long a node may be offline or have a problem by plan. */
 #define FLAP_WINDOW        span_s(300) /* A second failure within this time is flapping. */
 #define LASTING_FAILURE    span_s(60)  /* A flapping object that stays down this long is reported again. */
 #define CLOCK_SLACK        span_s(2)   /* Problems are noticed later than the moves that they cause. */
@@ -393,7 +393,15 @@ static int find_affected_node(const struct config *c, const struct problem *p)
         return p->node[0] ? config_find_node(c, p->node) : -1;
 }
 
-/* Returns whether an operator's standby, detach or maintenance explains the problem. */
+static bool has_shut_down(const struct core *core, int node)
+{
+        struct state_reason reason;
+
+        return cluster_node_status(core->cluster, (uint8_t)node, instant_now(), &reason) == NODE_OFFLINE &&
+               reason.code == CODE_NODE_LEFT;
+}
+
+/* Returns whether an operator's standby, detach, shutdown or maintenance explains the problem. */
 static bool is_planned(const struct core *core, const struct problem *p)
 {
         const struct member *member = cluster_document(core->cluster)->member;
@@ -405,7 +413,7 @@ static bool is_planned(const struct core *core, const struct problem *p)
         for (size_t k = 0; k < core->config->node_count; k++)
                 if (member[k].standby && strcmp(p->code, "no-failover") == 0)
                         return true;
-        return node >= 0 && (member[node].standby || member[node].detached) &&
+        return node >= 0 && (member[node].standby || member[node].detached || has_shut_down(core, node)) &&
                p->severity < SEVERITY_SERVICE_DOWN &&
                (!p->node[0] || wall_now().us - p->since_us < PLANNED_WORK_MAX.us);
 }
