@@ -208,8 +208,8 @@ order.
 # EQUAL FILES
 
 For the paths in *same*, haven compares contents, modes, the names of owners, and the targets of symbolic links, which it never follows.
-Hidden files named _.\*.lock_, _.\*.swp_ or _.\*.swo_ are ignored. Times, hard links and extended attributes are neither compared nor
-copied.
+Files named _.\*.lock_, _.\*.swp_, _.\*.swo_ or _\*.dpkg-\*_ are ignored. Times, hard links and extended attributes are neither compared
+nor copied.
 
 A path cannot overlap a mirror, a database, or files that belong to one machine: its name, SSH host keys, network and disk configuration,
 accounts, and haven's own files. It can hold 16 MiB in 10,000 entries, but no special files, mount points or access control lists. The

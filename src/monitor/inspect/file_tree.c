@@ -29,11 +29,12 @@ struct scan {
         char *why;
 };
 
-/* The lock of certbot, which exists while its hooks run, and the files of an open editor are no differences. */
+/* The lock of certbot, which exists while its hooks run, and the files of an open editor or of a package upgrade
+ * are no differences. */
 static bool is_ignored(const char *name)
 {
         return strcmp(name, FILE_TREE_STAGE_NAME) == 0 || fnmatch(".*.lock", name, 0) == 0 ||
-               fnmatch(".*.sw[op]", name, 0) == 0;
+               fnmatch(".*.sw[op]", name, 0) == 0 || fnmatch("*.dpkg-*", name, 0) == 0;
 }
 
 int file_tree_open_parent(const char *path)

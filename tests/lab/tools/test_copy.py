@@ -64,6 +64,13 @@ def test_differences_are_reported_shown_and_copied(cluster):
     assert s.sh("beta", "cat %s/mnt/app/key" % saved) == "old-key\n"
 
 
+def test_the_files_of_an_editor_or_an_upgrade_are_no_difference(cluster):
+    s = Site(cluster)
+    s.copy("--yes")
+    s.sh("beta", "touch app/.main.conf.swp app/main.conf.dpkg-new")
+    assert "equal on all nodes" in s.copy("--dry-run")
+
+
 def test_links_on_the_receiver_are_replaced_and_never_followed(cluster):
     s = Site(cluster, paths="/mnt/app, /mnt/job, /mnt/above/file")
     s.sh("beta", """mkdir app other; echo mine >other/a; ln -s ../other app/conf.d; ln -s ../other/a app/key; ln other/a app/main.conf
