@@ -29,6 +29,8 @@ NOT_SANITIZED = [
     # ASan replaces mlockall() with a function that does nothing.
     "lab/cluster/test_containers.py::test_cap_ipc_lock_lifts_a_finite_limit"]
 INSTALLATION = ["fresh/test_install.py", "fresh/test_package.py", "fresh/test_frozen_unit.py"]
+UNMODIFIED = ["fresh/test_unmodified.py", "fresh/test_tutorials.py", "fresh/test_upgrades.py"]
+YEAR = "fresh/test_year.py"
 WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
 PLUGIN = ["-p", "runner.plugin"]
 BATCH_SECONDS, UNKNOWN_SECONDS = 300, 35
@@ -79,6 +81,8 @@ class Plan:
         self.add_pytest("", ["guest", "lab"], MOVING="1", HAVEN_MARIADB_PLUGINS=os.path.abspath("build/mariadb/plugin"))
         self.add_pytest("newer/", NEWER, HAVEN_SERVERS=os.path.abspath("build/newer/bin"))
         self.add_pytest("mysql-8.0/", [DATABASE + "test_mysql.py"], HAVEN_MYSQL="8.0")
+        self.add_pytest("debian-12/", [*UNMODIFIED, YEAR], HAVEN_DEBIAN="bookworm")
+        self.add_pytest("debian-13/", UNMODIFIED, HAVEN_DEBIAN="trixie")
         quick = [name for name in read_list("tests/quick.txt") if name.startswith("lab/")]
         self.add_pytest("sanitized/", [*quick, "lab/explore"], NOT_SANITIZED, ("build-clang-lab",),
                         HAVEN_BUILD=os.path.abspath(CLANG))
@@ -91,7 +95,7 @@ class Plan:
         self.add_pytest("debian-12/", [*INSTALLATION, "fresh/test_ansible.py"], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", INSTALLATION, HAVEN_DEBIAN="trixie")
         self.add_pytest("cross/", [cross], HAVEN_DEBIAN="trixie")
-        self.add_pytest("", ["fresh"], [*INSTALLATION, "fresh/test_ansible.py", cross])
+        self.add_pytest("", ["fresh"], [*INSTALLATION, *UNMODIFIED, YEAR, "fresh/test_ansible.py", cross])
         self.add_generated_sources(PLAIN)
         self.jobs.append(Job("old-glibc", ["tests/old-glibc", PLAIN], keys={"old-glibc": self.keys.of_tree()}, needs=("build-generated",),
                              weight=CORES))
@@ -150,7 +154,7 @@ class Plan:
                           timeout=4 * 3600 if suite == "fresh" else 3000, prefix=variant + suite + "/", is_guest=suite == "guest",
                           weight=next((weight for start, weight in WEIGHTS.items() if matches(path, [start])), 1))
                 self.jobs.append(job)
-                if self.is_full:
+                if self.is_full and suite != "fresh":
                     self.add_needs(job, "tests/" + path)
 
     def key(self, case, env):

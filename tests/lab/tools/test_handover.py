@@ -1,4 +1,4 @@
-"""The commands with which an existing server is handed over to haven. test_web_shop.py uses them together."""
+"""The commands with which an existing server is handed over to haven. The web shop guide uses them together."""
 import re
 import shutil
 
