@@ -50,6 +50,10 @@ class Guide(page.Play):
             return super().type(host, line)
         return None if line == "make install" else self.server[host].sh(line, check=False, input="yes\n")
 
+    def sh(self, step):
+        for head in step.head.split(", then "):
+            super().sh(step._replace(head=head))
+
     def haven(self, step):
         machine = self.server[step.head.partition(": ")[0]]
         machine.write(page.CONFIG, page.edited(machine.sh("cat " + page.CONFIG, check=False).stdout, step))
@@ -63,8 +67,12 @@ class Guide(page.Play):
         what, name = step.head.split()
         if what == "verified":
             super().hand(step)
+        elif what == "power_cut":
+            self.server[name].sh("sync -f /")  # A reader is slow enough for the kernel to write the edited files.
+            self.server[name].cut_power()
         else:
-            {"power_cut": self.server[name].cut_power, "power_on": self.server[name].switch_on}[what]()
+            assert what == "power_on"
+            self.server[name].switch_on()
 
     def follow(self, steps):
         for step in steps:

@@ -162,6 +162,6 @@ class Pair(Shop):
         self.lab.nodes[:] = [self.server[each] for each in page.NAMES]
         self.guide.invite(survivor.name, "haven invite " + name)
         assert self.guide.join(name).returncode == 0, self.guide.join(name)
-        new.sh("\n".join(line for step in self.handover if step.head in ("on web2", "on both") for line in step.body
+        new.sh("\n".join(line for step in self.handover if step.head in ("on web2", "on web2, then on web1") for line in step.body
                          if not line.startswith(("haven join", "haven init"))))
         wait_for(lambda: survivor.sh("haven copy --yes", check=False).returncode == 0, PATIENCE, "the configuration is copied", 1)
