@@ -21,8 +21,8 @@ A check starts as _unknown_. It is _up_ after *rise* consecutive successes, and 
 A _local error_, such as a lack of file descriptors or a missing source address, prevents a probe but is not a failure of the service. After
 *fall* of them in a row, the check is _unknown_. A probe that fails while the checker itself stalls is repeated once.
 
-After a group has started, a refused connection does not count until the check has been up once, or for the longest *start-timeout* of its
-*service*, *process*, *script* and *ocf* resources.
+After a group has started, a refused connection or a late response does not count until the check has been up once, or for the longest
+*start-timeout* of its *service*, *process*, *script* and *ocf* resources.
 
 ## Slow services
 
@@ -42,9 +42,10 @@ of a *node* without *penalty*, or a check of an *everywhere* group. An *anycast*
 
 In these cases, a check is reported as down, but haven restarts and moves nothing. A group's check becomes a problem after 20s.
 
-- An *http* check gets status 503 with a Retry-After header. This applies for ten minutes, whatever the value of the header. It does not
-  apply while haven verifies a switchover. A *pool* still prefers its other servers, and an *anycast* address its other nodes.
-- The failure began during a restart or reload of a *service* with *systemctl*. This applies until *start-timeout* after the restart, to the
+- An *http* check gets status 503 with a Retry-After header. This applies for ten minutes, whatever the value of the header. Meanwhile,
+  a failback waits, and a switchover is refused unless forced. A switchover whose target shows that page is undone. A *pool* still prefers
+  its other servers, and an *anycast* address its other nodes.
+- The failure began during a restart, reload or package upgrade of a *service*. This applies until *start-timeout* after the restart, to the
   checks of the unit's group and of the groups that run *with* or *after* it.
 
 ## Failure reasons
