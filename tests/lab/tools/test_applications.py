@@ -9,6 +9,7 @@ import sys
 import pytest
 
 from lab import wait_for
+from lab.examples import read
 from lab.hang import Hang
 from lab.haven import NO_DEATH, group_text, haven_program
 from lab.outside import EXAMPLES, build_example
@@ -273,3 +274,37 @@ def test_the_library_keeps_what_programs_were_linked_with(outside):
         "haven_beat@@LIBHAVEN_1", "haven_close@@LIBHAVEN_1", "haven_fd@@LIBHAVEN_1", "haven_lock@@LIBHAVEN_1.1",
         "haven_lock_refusal@@LIBHAVEN_1.1", "haven_next@@LIBHAVEN_1", "haven_open@@LIBHAVEN_1", "haven_role@@LIBHAVEN_1",
         "haven_unlock@@LIBHAVEN_1.1"]
+
+
+def test_the_unit_of_the_examples_runs_the_worker_with_its_group(servers):
+    unit = read("applications/shop-worker.service") + "[Service]\nStandardOutput=append:/run/worker.log\n"
+    c = servers(units={"shop-worker": unit}, groups=[group_text("shop", ["alpha", "beta"], "10.77.0.111", failback="manual")])
+    for server in c.server.values():
+        server.wait_up()
+        server.sh("install -D %s/worker.sh /usr/local/bin/shop-worker" % EXAMPLES)
+    c.start()
+    c.move_when_fit("shop", "alpha")
+
+    def last_line(name):
+        return c[name].sh("grep -E '^(working|the group)' /run/worker.log | tail -n1", check=False).stdout
+
+    for node in c.nodes.values():
+        node.sh("systemctl start shop-worker")
+    wait_for(lambda: last_line("alpha").startswith("working for shop, token "), 30, "the worker runs on alpha")
+    assert last_line("beta") == ""
+    for old, new in ("alpha", "beta"), ("beta", "alpha"):
+        c.haven("move", "shop", new)
+        assert last_line(old) == "the group leaves\n"
+        wait_for(lambda name=new: last_line(name).startswith("working"), 30, "the worker runs on " + new)
+
+
+def test_the_migration_of_the_examples_is_applied_once(pair, tmp_path):
+    """psql is a script whose change takes a second, so that both nodes would apply it without the lock."""
+    c = pair(timing=NO_DEATH)
+    (tmp_path / "psql").write_text('#!/bin/sh\ncd %s\ncase $1 in -Atc) wc -l <applied;; *) sleep 1; echo >>applied;; esac\n' % tmp_path)
+    (tmp_path / "psql").chmod(0o755)
+    (tmp_path / "applied").touch()
+    runs = [c.machine(name).start("migrate", "env", "PATH=%s:%s" % (tmp_path, os.environ["PATH"]), haven_program(), "-s", c[name].socket,
+                                  "lock", "--wait", "10m", "schema", "--", EXAMPLES + "/migrate.sh") for name in c.nodes]
+    assert [each.wrapper.wait(60) for each in runs] == [0, 0], [each.output() for each in runs]
+    assert (tmp_path / "applied").read_text() == "\n"

@@ -28,6 +28,15 @@ while True:
         print(error)
     time.sleep(0.02)
 """
+WAITING = """
+import socket, sys
+s = socket.create_connection((sys.argv[1], 80), 30)
+print("connected")
+try:
+    s.recv(1)
+except ConnectionResetError:
+    print("reset")
+"""
 FARM = """group site {
     nodes = {alpha, beta}
     failback = manual
@@ -130,9 +139,16 @@ def test_standby_shutdown_and_a_hung_server_of_the_example(play):
     wait_served_by("web1", "web2")
     assert set(requests.output().splitlines()) == {"web1", "web2"}
 
-    web2.machine.kill(web2.machine.pids("nginx"), signal.SIGSTOP)
-    wait_served_by("web1")
-    wait_for(lambda: "192.168.0.2:80" in web1.sh("haven health", check=False).stdout, PATIENCE, "health names the server")
+    waiting = play.client.start("waiting", "python3", "-uc", WAITING, ADDRESS, pipe=True)
+    assert waiting.stdout.readline().strip() == "connected"
+    web1.sh("haven move front web2")
+    assert waiting.stdout.readline().strip() == "reset"
+    wait_served_by("web1", "web2")
+
+    web1.machine.kill(web1.machine.pids("nginx"), signal.SIGSTOP)
+    wait_served_by("web2")
+    wait_for(lambda: "192.168.0.1:80" in web2.sh("haven health", check=False).stdout, PATIENCE, "health names the server")
+    assert "1 of 2 servers up" in web2.sh("haven lvs").stdout
 
 
 def test_a_server_whose_files_lag_gets_no_clients(servers):
