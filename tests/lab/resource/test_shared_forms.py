@@ -9,11 +9,14 @@ first one, word by word:
 import os
 import re
 import shutil
+import socket
+import struct
 
 import pytest
 
 from lab import SerialCable, wait_for
 from lab.haven import NAMES, haven_program
+from lab.rtnl import socket_in
 from lab.switch import Switch
 from lab.tools import PG_VERSION, ROOT, run, with_installed_postgresql
 
@@ -32,9 +35,9 @@ class Form:
     def __init__(self, lab, servers, example, nodes):
         self.lab, self.switch, self.cables, self.devices = lab, Switch(lab), {}, []
         self.c = servers(nodes, groups=[], prepare="mkdir -p /run/lock; [ -e /var/run ] || ln -s /run /var/run")
-        self.switch.cluster = self.c
+        self.switch.cluster, self.client = self.c, lab.add_client()
         with open(os.path.join(ROOT, "docs", "examples", example + ".conf"), encoding="utf-8") as f:
-            text = f.read()
+            text = f.read().replace("/dev/disk/by-id/wwn-0x60014054a5b6c7d8", os.path.join(lab.directory, "vote"))
         self.text = self.for_the_lab(text)
         for address in re.findall(r"^\s*address\s+([0-9.]+)/", self.text, re.MULTILINE):
             self.c.guard.add(address)
@@ -83,6 +86,7 @@ class Form:
         first.sh("""mkfs.ext4 -q -O mmp -E mmp_update_interval=1 %(disk)s; mkdir -p %(place)s; mount %(disk)s %(place)s
             pg_createcluster --start-conf manual -d %(place)s/postgresql %(version)s %(name)s -- --no-sync
             echo "listen_addresses = '*'" >>/etc/postgresql/%(version)s/%(name)s/postgresql.conf
+            echo host all all samenet trust >>/etc/postgresql/%(version)s/%(name)s/pg_hba.conf
             umount %(place)s""" % {"name": name, "place": place, "disk": disk, "version": PG_VERSION})
         for node in nodes[1:]:
             to = self.c.server[node].root + "/etc/postgresql/" + PG_VERSION
@@ -101,15 +105,65 @@ class Form:
         if not os.path.exists(self.c.key_path):
             run(haven_program(), "keygen", self.c.key_path)
 
+    def move(self, group, node):
+        if self.c.owner(group) != node:
+            self.c.move_when_fit(group, node)
+
     def power_on(self, name):
         self.switch.release(name)
         self.c.power_on(name)
 
-    def ask(self, node, words, cluster="main"):
-        """What the database says there."""
-        done = self.c[node].sh("cd /; runuser -u postgres -- psql --cluster %s/%s -qAtc '%s'" % (PG_VERSION, cluster, words),
-                               check=False)
-        return done.stdout.split()
+    def ask(self, host, query, port=5432):
+        """Repeats a client's query to 10.0.0.HOST until it succeeds, and returns the result."""
+        said = []
+
+        def succeeds():
+            said.append(self.client.run("psql", "-XqAt", "host=10.77.0.%d port=%d user=postgres connect_timeout=5" % (host, port),
+                                        "-c", query, check=False))
+            return said[-1].returncode == 0
+        wait_for(succeeds, 90, lambda: said[-1].stderr, 0.5)
+        return said[-1].stdout.split()
+
+    def fill(self, host, port=5432):
+        self.ask(host, "create table t (n int); insert into t values (7)", port)
+
+    def wait_serving(self, group, node, host, port=5432):
+        """Waits until the group runs on the node, and a client finds the row of fill()."""
+        self.c.wait_group(group, node, names=[node], timeout=90)
+        assert self.ask(host, "select n from t", port) == ["7"]
+
+    def file_handle(self, host, path):
+        """Returns the handle that an NFS client gets for a directory. A mount survives only if the handle stays the same."""
+        names = [name.encode() for name in self.here(path).split("/")[1:]]
+        call = struct.pack(">19I", 1, 0, 2, 100003, 4, 1, 1, 20, 0, 0, 0, 0, 0, 0, 0, 0, 0, len(names) + 2, 24)  # PUTROOTFH
+        call += b"".join(struct.pack(">2I", 15, len(name)) + name + bytes(-len(name) % 4) for name in names)  # LOOKUP
+        call += struct.pack(">I", 10)  # GETFH
+        with socket_in(self.client.netns_path, socket.AF_INET, socket.SOCK_STREAM) as s, s.makefile("rb") as stream:
+            s.settimeout(60)
+            s.connect(("10.77.0.%d" % host, 2049))
+            s.sendall(struct.pack(">I", 0x80000000 | len(call)) + call)
+            reply = stream.read(struct.unpack(">I", stream.read(4))[0] & 0x7fffffff)
+        assert reply[24:28] == bytes(4), reply
+        return reply
+
+    def cut_networks(self, one, other):
+        """Cuts both networks between two nodes, and waits until only their third link is up."""
+        self.lab.cut_pair(self.c.machine(one), self.c.machine(other))
+        self.c.wait_status(lambda s: any(n["name"] == other and n["state"] == "online" and
+                                         sorted(link["state"] for link in n["links"]) == ["down", "down", "up"] for n in s["nodes"]),
+                           "one link remains", names=[one], timeout=60)
+
+    def split(self):
+        self.lab.cut_pair(*self.c.machines())
+        for cable in self.cables.values():
+            cable.cut()
+
+    def rejoin(self, name):
+        self.lab.heal()
+        for cable in self.cables.values():
+            cable.mend()
+        self.power_on(name)
+        self.c.wait_well(90)
 
     def type(self, page):
         """`lines` of the page that need another machine's help are the lab's."""
@@ -167,11 +221,40 @@ def test_one_serves_and_one_stands_by(form):
     f = form("standby", 2)
     for name in f.c.nodes:
         install_postgresql(f.c, name)
-    assert f.ask("alpha", "create table t (n int); insert into t values (7); select n from t") == ["7"]
+        f.c[name].sh("echo host all all samenet trust >>/etc/postgresql/%s/main/pg_hba.conf" % PG_VERSION)
+    f.c["alpha"].sh("cd /; runuser -u postgres -- psql -c 'create table t (n int); insert into t values (7)'")
     f.type("docs/shared-disk.md")
-    f.c.wait_group("server", "alpha", timeout=90)
-    assert f.ask("alpha", "select n from t") == ["7"], "through two moves, as it was before there was a cluster"
-    f.c["alpha"].sh("test -d /var/srv/data/home")  # what is exported was made
+    f.wait_serving("server", "alpha", 111)
+
+
+def test_the_links_and_the_router_of_the_standby_example(form):
+    f = form("standby", 2)
+    install_without_data(f.c)
+    f.make_database("main", "/var/srv/data", "/var/disk4", ["alpha", "beta"])
+    f.start()
+    f.move("server", "alpha")
+    f.fill(111)
+    handle = f.file_handle(111, "/srv/data/home")
+    f.cut_networks("alpha", "beta")
+    f.wait_serving("server", "alpha", 111)
+    assert not f.switch.calls()
+
+    f.split()  # Both nodes reach the router, so the active one wins.
+    wait_for(lambda: "beta" in f.switch.at, 60, "beta is powered off")
+    f.wait_serving("server", "alpha", 111)
+    f.rejoin("beta")
+
+    f.lab.cut_gateway(machine=f.c.machine("beta"))
+    f.c.power_cut("alpha")
+    f.c.wait_status(lambda s: not s["quorum"]["held"], "beta has no quorum without the router", timeout=60)
+    assert "alpha" not in f.switch.at and not f.c.watcher.holders("10.77.0.111")
+    f.switch.touch("broken")
+    f.lab.heal()
+    wait_for(lambda: f.switch.calls().count("off alpha") > 1, 90, "beta tries again to power alpha off")
+    assert f.c["beta"].sh("mountpoint /var/srv/data", check=False).returncode != 0
+    os.unlink(f.switch.path("broken"))
+    f.wait_serving("server", "beta", 111)
+    assert f.file_handle(111, "/srv/data/home") == handle
 
 
 def test_two_take_over_from_each_other(form):
@@ -181,16 +264,18 @@ def test_two_take_over_from_each_other(form):
     f.c["beta"].sh("mkfs.ext4 -q /var/disk5")
     f.start()
     f.c.wait_group("files", "beta", timeout=90)
-    assert f.ask("alpha", "create table t (n int); insert into t values (7); select n from t") == ["7"]
-    f.c.power_cut("alpha")
-    f.c.wait_group("database", "beta", names=["beta"], timeout=90)
-    assert f.ask("beta", "select n from t") == ["7"]
-    f.power_on("alpha")
-    f.c.wait_node("alpha", "online", timeout=60)
-    f.c.power_cut("beta")
-    f.c.wait_group("database", "alpha", names=["alpha"], timeout=90)
-    f.c.wait_group("files", "alpha", names=["alpha"], timeout=90)
-    assert f.ask("alpha", "select n from t") == ["7"]
+    f.c.wait_group("database", "alpha", timeout=90)
+    f.fill(111)
+    handle = f.file_handle(112, "/srv/files/home")
+    for failed, survivor in (("alpha", "beta"), ("beta", "alpha")):
+        f.c.power_cut(failed)
+        f.wait_serving("database", survivor, 111)
+        f.c.wait_group("files", survivor, timeout=90)
+        assert f.file_handle(112, "/srv/files/home") == handle
+        f.rejoin(failed)
+    f.move("files", "beta")
+    f.wait_serving("database", "alpha", 111)
+    assert f.file_handle(112, "/srv/files/home") == handle
 
 
 def test_a_spare_takes_over_whichever_fails(form):
@@ -199,14 +284,57 @@ def test_a_spare_takes_over_whichever_fails(form):
     f.make_database("orders", "/var/srv/orders", "/var/disk4", ["alpha", "gamma"])
     f.make_database("stock", "/var/srv/stock", "/var/disk5", ["beta", "gamma"])
     f.start()
-    f.c.wait_group("orders", "alpha", timeout=90)
-    assert f.ask("beta", "create table t (n int); insert into t values (7); select n from t", "stock") == ["7"]
+    f.fill(111)
+    f.fill(112)
+
+    def wait_both(orders, stock):
+        f.wait_serving("orders", orders, 111)
+        f.wait_serving("stock", stock, 112)
+
+    for name in ("alpha", "beta"):
+        f.cut_networks("gamma", name)
+        wait_both("alpha", "beta")
+        f.lab.heal()
+    f.c.power_cut("gamma")
+    wait_for(lambda: "gamma" in f.switch.at or f.c["alpha"].haven("health", check=False).returncode, 60, "the failure is noticed")
+    wait_both("alpha", "beta")
+    f.rejoin("gamma")
+    f.c.power_cut("alpha")
+    wait_both("gamma", "beta")
+    f.rejoin("alpha")
+    f.move("orders", "alpha")
     f.c.power_cut("beta")
-    f.c.wait_group("stock", "gamma", names=["alpha", "gamma"], timeout=90)
-    assert f.ask("gamma", "select n from t", "stock") == ["7"]
-    f.c.wait_group("orders", "alpha", names=["alpha", "gamma"])
-    f.power_on("beta")
-    f.c.wait_node("beta", "online", timeout=60)
-    f.c.haven("move", "stock", "beta")
-    f.c.wait_group("stock", "beta", timeout=90)
-    assert f.ask("beta", "select n from t", "stock") == ["7"]
+    wait_both("alpha", "gamma")
+    f.rejoin("beta")
+
+    f.c.haven("standby", "beta")  # Only gamma's capacity will remain.
+    f.c.power_cut("alpha")
+    f.wait_serving("orders", "gamma", 111)
+    assert not f.c.watcher.holders("10.77.0.112")
+    f.c.haven("online", "beta")
+    wait_both("gamma", "beta")
+    f.rejoin("alpha")
+    f.move("orders", "alpha")
+    f.lab.cut_gateway(machine=f.c.machine("alpha"))
+    wait_both("gamma", "beta")
+
+
+def test_a_disk_provides_the_vote_and_a_heartbeat_link(form):
+    f = form("two-nodes-and-a-disk", 2)
+    install_without_data(f.c)
+    f.make_database("main", "/var/srv/data", "/var/disk4", ["alpha", "beta"])
+    f.configure()
+    vote = os.path.join(f.lab.directory, "vote")
+    f.c["alpha"].sh("haven disk init %s -c /etc/haven/haven.conf" % vote)
+    assert os.path.getsize(vote) <= 1.2 * 2**20
+    f.start()
+    f.move("db", "alpha")
+    f.fill(112)
+    f.cut_networks("alpha", "beta")
+    f.wait_serving("db", "alpha", 112)
+    f.lab.heal()
+    f.c.power_cut("alpha")
+    f.c.wait_status(lambda s: s["leader"] == "beta" and s["quorum"]["held"], "beta gets the disk's vote", timeout=90)
+    f.c.wait_group("db", state="blocked", timeout=90)
+    f.c.haven("confirm-off", "--yes", "alpha")
+    f.wait_serving("db", "beta", 112)
