@@ -13,8 +13,9 @@
 #include <signal.h>
 #include <unistd.h>
 
-#define BUDGET_NS 50000000L /* The CPU time at real-time priority in each period. */
-#define PERIOD_NS (2 * BUDGET_NS)
+/* The CPU time at real-time priority in each period. With half of the period, slow nodes lose their leases. */
+#define BUDGET_NS 160000000L
+#define PERIOD_NS 200000000L
 
 static clockid_t loop_cpu_clock;
 

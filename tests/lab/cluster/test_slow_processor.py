@@ -38,8 +38,8 @@ def test_core_does_not_starve_other_processes(cluster, lab):
         os.sched_setaffinity(int(thread), {cpu})
 
     free, used = map(float, run(sys.executable, "-c", NEIGHBOR, flag, str(cpu), str(core)).split())
-    assert free > 0.2, "haven-core leaves the processor to others"
-    assert used > 0.25, "haven-core was busy, and has kept its share"
+    assert free > 0.08, "haven-core leaves the processor to others"
+    assert used > 0.5, "haven-core was busy, and has kept its share"
     wait_for(lambda: os.sched_getscheduler(core) & ~os.SCHED_RESET_ON_FORK == os.SCHED_RR, 10, "haven-core has its priority again")
     c.wait_well()
     assert c["alpha"].pid("core") == core
