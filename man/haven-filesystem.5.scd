@@ -10,7 +10,7 @@ haven-filesystem - failover of file systems on shared disks, and of NFS servers
 group files {
 	nodes = {alpha, beta}
 	filesystem /srv/data { device = /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 }
-	service smbd { }
+	nfs home { export = /srv/data/home }
 	address 10.0.0.111/24 { }
 }
 ```
@@ -67,14 +67,11 @@ _/etc/fstab_, or give it the *noauto* option there.
 
 ## nfs
 
-An *nfs* _NAME_ section in a group defines a server for NFS 4.0 to 4.2, and optionally version 3. During a failover, clients wait for a few
-seconds and then continue with their open files and locks intact. Clients of a *mirror* must mount again after every move.
+An *nfs* _NAME_ section in a group runs NFS-Ganesha for NFS 4.0 to 4.2, and optionally version 3; see _file-server.md_. Clients of a
+*mirror* must mount again after every move. Changes of *export*, *clients*, *read-only* and *squash* need no restart.
 
 Place the section after the file system and immediately before the virtual IP, because clients must be able to reconnect within 30 seconds
-of the server's start. Do not use the *soft* mount option, which turns a failover into I/O errors.
-
-Install _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disable the unit _nfs-ganesha_. User IDs must match on the server and the
-clients.
+of the server's start.
 
 *export* = _LIST_
 	The directories that clients may mount, which must be on the group's file systems, also through symbolic links. A missing directory is
@@ -87,8 +84,8 @@ clients.
 *nfsv3* = yes|no
 	With *yes*, clients may also use NFS version 3. After a failover, haven asks each client that held a lock to reclaim it. Default: no.
 
-	An NFSv3 server waits for the whole grace period (see *lease*) after every start. Meanwhile, reading and writing continue, but no new
-	locks are granted and NFSv4 clients cannot open files. The NFSv3 locks of a crashed client last until it has rebooted.
+	If any client is recorded, the grace period (see *lease*) then never ends early. The NFSv3 locks of a crashed client last until it has
+	rebooted.
 
 	Every node must run rpcbind. haven runs its own rpc.statd from the package _nfs-common_, so mask the unit _rpc-statd_; the node itself
 	can then mount NFSv3 only with *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not
@@ -115,9 +112,12 @@ clients.
 	Default: .nfs-NAME on the group's first file system.
 
 *lease* = _TIME_
-	The NFS lease time: how long a disconnected client keeps its locks. After a failover, the server grants no new locks until all clients
-	have reclaimed theirs, or until the grace period of *lease* plus 30 seconds has passed. A value below 10s is treated as 10s, because
-	clients renew their leases no more often, and a value above 2m as 2m. Range: 5s to 1h. Default: 30s.
+	How long a disconnected client keeps its locks. A value below 10s is treated as 10s, and a value above 2m as 2m. Range: 5s to 1h.
+	Default: 30s.
+
+	Each start begins a grace period, which *haven status* shows on the active node. Clients can use open files, but cannot open, lock or
+	remove any. The period ends within ten seconds after the last client has reconnected, which an idle one does within *lease*. A missing
+	or NFS 4.0 client extends it to *lease* plus 30 seconds.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. A check looks up each export as a client does, and verifies that there is free space for the client
@@ -252,38 +252,6 @@ A file system that remains busy blocks the group, and *haven status* shows what 
 *haven events* and *haven status* report a manual mount on a node that does not run the group. haven removes it only when havend starts or
 maintenance ends. While the mount is writable, no other node mounts the file system or starts the resources after it, except to restart
 those that it already runs.
-
-# EXAMPLES
-
-An NFS server on a shared disk:
-
-```
-group files {
-	nodes = {alpha, beta}
-	filesystem /srv/data { device = /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 }
-	nfs home { export = /srv/data/home  clients = 10.0.0.0/24 }
-	address 10.0.0.111/24 { }
-}
-```
-
-A client mounts the export through the virtual IP:
-
-```
-mount -t nfs4 10.0.0.111:/srv/data/home /home
-```
-
-An encrypted disk that is protected by SCSI reservations:
-
-```
-group archive {
-	nodes = {alpha, beta}
-	filesystem /srv/archive {
-		device = /dev/disk/by-id/wwn-0x5000c500a1b2c3d5
-		guard = reservation
-		key = /etc/haven/archive.key
-	}
-}
-```
 
 # SEE ALSO
 

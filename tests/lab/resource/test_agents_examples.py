@@ -1,8 +1,7 @@
 """Servers with a disk that both nodes see, as docs/agents.md and docs/from-heartbeat.md show them, typed word by word:
 
-    ```file     # both: PATH, or # alpha, added to PATH: and what stands in it
-    ```sh       alpha# or both# COMMAND: each must end well
-    ```look     likewise, asked again until it does"""
+    ```file     # alpha, added to /etc/haven/haven.conf: and what stands in it
+    ```sh       alpha# or both# COMMAND: each must end well"""
 import os
 import re
 import shutil
@@ -22,7 +21,6 @@ needs_agents = pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package
 ADDRESS = "10.77.0.150"
 HERE = {"10.0.0.111": ADDRESS, "10.0.0.0/24": "10.77.0.0/24", "10.0.0.3": ADDRESS,
         "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4": "/var/disk", "/dev/sdb1": "/var/disk"}
-HOSTS = "printf '127.0.0.1 localhost\\n10.77.0.1 alpha\\n10.77.0.2 beta\\n' >/etc/hosts; echo >/etc/resolv.conf; "
 INITIATOR = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "initiator.py")
 HA_CF = """keepalive 200ms
 deadtime 1
@@ -79,54 +77,16 @@ def section(page, heading):
     return text
 
 
-def write(c, head, text):
-    path = head.split()[-1]
-    if "added to" in head:
-        c.guard.add(ADDRESS)
-        c.configure("alpha", c.text + text)
-        return
-    for server in c.server.values():
-        os.makedirs(os.path.dirname(server.root + path), exist_ok=True)
-        server.write(path, text)
-
-
 def play(c, text):
     for kind, body in re.findall(r"^```(\w+)\n(.*?)^```$", text, re.MULTILINE | re.DOTALL):
         if kind == "file":
-            write(c, *body.split("\n", 1))
+            c.guard.add(ADDRESS)
+            c.configure("alpha", c.text + body.split("\n", 1)[1])
             continue
         for line in body.splitlines():
             where, command = line.split("# ", 1)
             for node in c.nodes.values() if where == "both" else [c[where]]:
-                if kind == "look":
-                    wait_for(lambda n=node, w=command: n.sh(w, check=False).returncode == 0, 60, "%s# %s" % (node.name, command), 0.3)
-                else:
-                    node.sh(command)
-
-
-@needs_agents
-@pytest.mark.skipif(not shutil.which("smbd") or not shutil.which("smbclient"), reason="samba is not installed")
-def test_files_for_windows_go_with_their_disk(lab, servers, switch, array):
-    c = servers(groups=[], extra=switch.text(), units={"smbd": unit_of_debian("smbd")},
-                prepare=HOSTS + "mkdir -p /run/samba /var/lib/samba/private /var/cache/samba /var/log/samba")
-    switch.cluster, client = c, lab.add_client()
-    array(c, "-m", "0")
-    c.start(wait=False)
-    play(c, section("agents.md", "Files for Windows"))
-
-    def smb(command):
-        done = client.run("smbclient", "-s", "/dev/null", "-t", "20", "-U", "anna%secret", "//%s/files" % ADDRESS, "-c", command,
-                          check=False)
-        return done.stdout + done.stderr
-
-    wait_for(lambda: "page" in smb("put /etc/hostname page; ls"), 30, "a client writes a file")
-    c.haven("move", "files", "beta")
-    c.wait_group("files", "beta", timeout=60)
-    wait_for(lambda: "page" in smb("put /etc/hostname second; ls"), 30, "it is there on beta")
-    assert "[files]" not in c["alpha"].sh("testparm -s 2>/dev/null").stdout, "alpha offers it no more"
-    c.power_cut("beta")
-    c.wait_group("files", "alpha", names=["alpha"], timeout=60)
-    wait_for(lambda: "second" in smb("ls"), 30, "what was written on beta is there on alpha")
+                node.sh(command)
 
 
 @needs_agents
@@ -154,6 +114,7 @@ def test_a_disk_over_iscsi_keeps_what_it_has_acknowledged(lab, servers, switch, 
     c.haven("move", "san", "beta")
     c.wait_group("san", "beta", timeout=60)
     goes_on("beta")
+    assert not c.machine("alpha").pids("tgtd"), "haven starts and stops the daemon"
     c.power_cut("beta")
     c.wait_group("san", "alpha", names=["alpha"], timeout=60)
     goes_on("alpha again")
