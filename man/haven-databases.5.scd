@@ -373,6 +373,8 @@ starts the server again, a replica only after the package manager has exited. *s
 returns before the server accepts connections. In maintenance mode, a stopped server stays down until *systemctl start*, and a former
 primary is read-only: its group is *blocked* until maintenance ends. The unit may be enabled or disabled.
 
+haven stops _mariadb.socket_, which would hold the server's port, and keeps it from starting while the drop-in exists.
+
 To use the unit without haven, stop havend, delete the drop-in, and run *systemctl daemon-reload*. Purging haven's package does the same.
 
 Without such a unit, or if the unit is masked, haven starts the server directly. Output that does not go to _/var/log_ is kept beside the

@@ -17,6 +17,10 @@
         (child_run_tool((char *[]){"/usr/bin/env", "systemctl", __VA_ARGS__, NULL}, span_s(60), output,      \
                         sizeof(output)) == 0)
 
+#define DROP_IN_PATH(name) PATH_FORMAT("/etc/systemd/system/%s.d/zz-haven.conf", name)
+#define DROP_IN_HEADER                                                                                       \
+        "# Written by haven, which overwrites changes. To use this unit without haven, see haven-databases(5).\n"
+
 static char unit[UNIT_NAME_SIZE], program[PATH_MAX], output[2048];
 
 /* Returns the mode of a unit's file, or 0. A masked unit and an alias are links. Does not ask systemd, which might hang. */
@@ -58,32 +62,49 @@ static bool find_unit(const struct unit_server *s)
         return S_ISREG(unit_file_mode(unit));
 }
 
+static bool write_drop_in(const char *name, const char *text)
+{
+        const char *path = DROP_IN_PATH(name);
+
+        if (file_has_content(path, text, strlen(text)))
+                return true;
+        directory_create_parents(path);
+        int r = file_replace(path, text, strlen(text), 0644);
+        if (r != 0)
+                text_format(output, sizeof(output), "cannot write %s: %s", path, strerror(-r));
+        return r == 0 && SYSTEMCTL("daemon-reload");
+}
+
 /* docs/internals/processes.md gives the reasons for these settings. */
 static bool install_drop_in(const struct unit_server *s)
 {
-        const char *path = PATH_FORMAT("/etc/systemd/system/%s.d/zz-haven.conf", unit);
         const char *release = getenv("HAVEN_RELEASE");
         char text[4 * PATH_MAX], arguments[3 * UNIT_NAME_SIZE];
 
         text_format(arguments, sizeof(arguments), "%s %s %%n", s->name, s->user);
-        size_t n = text_format(
-                text, sizeof(text),
-                "# Written by haven, which overwrites changes. To use this unit without haven, see haven-databases(5).\n"
-                "[Unit]\nBefore=havend.service\nStartLimitIntervalSec=0\n"
-                "[Service]\nType=exec\nPIDFile=\nRestart=no\nRuntimeDirectoryPreserve=yes\n"
-                "Environment=HAVEN_RELEASE=%s\nKillSignal=%s\n"
-                "ExecCondition=+%s ask %s\n"
-                "ExecStart=\nExecStart=%s run %s\nExecStartPost=\n"
-                "ExecStop=\nExecStop=-%s stop %s\n",
-                release ? release : "", strcmp(s->engine, "postgresql") == 0 ? "SIGINT" : "SIGTERM", program,
-                arguments, program, arguments, program, arguments);
-        if (file_has_content(path, text, n))
-                return true;
-        directory_create_parents(path);
-        int r = file_replace(path, text, n, 0644);
-        if (r != 0)
-                text_format(output, sizeof(output), "cannot write %s: %s", path, strerror(-r));
-        return r == 0 && SYSTEMCTL("daemon-reload");
+        text_format(text, sizeof(text),
+                    DROP_IN_HEADER
+                    "[Unit]\nBefore=havend.service\nStartLimitIntervalSec=0\n"
+                    "[Service]\nType=exec\nPIDFile=\nRestart=no\nRuntimeDirectoryPreserve=yes\n"
+                    "Environment=HAVEN_RELEASE=%s\nKillSignal=%s\n"
+                    "ExecCondition=+%s ask %s\n"
+                    "ExecStart=\nExecStart=%s run %s\nExecStartPost=\n"
+                    "ExecStop=\nExecStop=-%s stop %s\n",
+                    release ? release : "", strcmp(s->engine, "postgresql") == 0 ? "SIGINT" : "SIGTERM",
+                    program, arguments, program, arguments, program, arguments);
+        return write_drop_in(unit, text);
+}
+
+/* Debian enables mariadb.socket. systemd would hold the port on which a replica receives its full copy, and would let
+ * clients wait for a stopped server. The socket works again as soon as the service's drop-in is deleted. */
+static bool disable_socket_activation(void)
+{
+        char socket[UNIT_NAME_SIZE], text[PATH_MAX];
+
+        text_format(socket, sizeof(socket), "%.*s.socket", (int)(strrchr(unit, '.') - unit), unit);
+        text_format(text, sizeof(text), DROP_IN_HEADER "[Unit]\nConditionPathExists=!%s\n",
+                    DROP_IN_PATH(unit));
+        return !S_ISREG(unit_file_mode(socket)) || (write_drop_in(socket, text) && SYSTEMCTL("stop", socket));
 }
 
 /* Without haven's ExecStart=, the unit would start a server that accepts writes. */
@@ -133,7 +154,7 @@ int unit_control(const struct unit_server *server)
                 return EXIT_SUCCESS;
         }
         answer(unit);
-        if (!install_drop_in(server))
+        if (!install_drop_in(server) || !disable_socket_activation())
                 fprintf(stderr, "haven-unit: cannot take control of %s: %s\n", unit, output);
         while (read(STDIN_FILENO, &order, 1) == 1)
                 answer(start_unit(server) ? "" : output[0] ? output : "systemd does not respond");

@@ -128,6 +128,16 @@ def test_check_warns_only_of_a_unit_that_haven_does_not_control(lab, servers):
     assert "systemctl disable --now mariadb.service" in s.sh("beta", "haven check", check=False)
 
 
+def test_socket_unit_does_not_prevent_a_full_copy(lab, servers):
+    s = Site(lab, servers, "mariadb")
+    s.sh("beta", "systemctl stop havend; rm -f /etc/systemd/system/*.d/zz-haven.conf; systemctl daemon-reload")
+    s.sh("beta", "systemctl enable --now mariadb.socket; systemctl is-active mariadb.socket; systemctl start havend")
+    s.wait_redundant()
+    s.sh("beta", "systemctl start mariadb.socket")
+    s.c.haven("database", "rebuild", GROUP, "beta", timeout=150)
+    s.check()
+
+
 def test_empty_database_of_the_package_is_no_kept_copy(lab, servers):
     s = Site(lab, servers, "postgresql")
     old = s.sh("beta", "ls -d /var/lib/postgresql/*/main.haven-old")
