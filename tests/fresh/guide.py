@@ -21,7 +21,8 @@ class Guide(page.Play):
         self.lab.nodes[:] = [server[name] for name in page.NAMES]
 
     def hosts(self, words):
-        return [words.removeprefix("on ")] if words.removeprefix("on ") in self.server else super().hosts(words)
+        names = words.removeprefix("on ").split(", then on ")
+        return names if names[0] in self.server else super().hosts(words)
 
     def invite(self, host, line):
         """Leaves the command waiting, as in a terminal of its own."""
@@ -49,10 +50,6 @@ class Guide(page.Play):
         if host == "client":
             return super().type(host, line)
         return None if line == "make install" else self.server[host].sh(line, check=False, input="yes\n")
-
-    def sh(self, step):
-        for head in step.head.split(", then "):
-            super().sh(step._replace(head=head))
 
     def haven(self, step):
         machine = self.server[step.head.partition(": ")[0]]

@@ -165,7 +165,6 @@ def reboot(machines):
         machine.wait_up(boots[machine] + 1, 240)
 
 
-event("reboot-witness", harmless=True)(lambda shop: reboot([shop.server["witness"]] if shop.haven else []))
 event("reboot-standby", harmless=True)(lambda shop: reboot(shop.standbys()))
 event("reboot-active")(lambda shop: reboot([shop.active()]))
 event("reboot-both")(lambda shop: reboot(shop.nodes()))
@@ -177,6 +176,12 @@ def peak(shop):
     """Fifteen more clients with slow requests keep the five workers of PHP busy."""
     shop.client.run("bash", "-c", "for _ in {1..15}; do while ((SECONDS < %d)); do curl -s --noproxy '*' http://%s/?slow; done & done; wait"
                     % (PEAK_SECONDS, visitors.ADDRESS))
+
+
+@event("reboot-witness", routine=False, harmless=True)
+def reboot_witness(shop):
+    """The nodes cannot tell this from a failure of the witness."""
+    reboot([shop.server["witness"]] if shop.haven else [])
 
 
 @event("full-disk", routine=False)
