@@ -30,7 +30,7 @@ static bool is_private(const struct ip *ip)
 static bool is_probed(const struct program *p, const struct ip *ip, uint16_t port)
 {
         if (ip_is_loopback(ip))
-                return !program_is_prepared(p) && !json_get_bool(p->group, "has_scripts") &&
+                return !program_is_prepared(p, "") && !json_get_bool(p->group, "has_scripts") &&
                        !inspect_port_is_managed(port);
         return is_private(ip) && !probe_is_own_address(ip);
 }

@@ -174,7 +174,7 @@ static bool is_inconclusive(const struct inspection *in, const struct program *p
 {
         const json_t *provided = json_object_get(in->request, "provided");
         const json_t *first = json_array_get(json_object_get(p->unit, "ExecStartPre"), 0);
-        bool is_prepared = json_get_bool(p->settings, "after_program") ||
+        bool is_prepared = (json_get_bool(p->settings, "after_program") && !strstr(output, "/var/log/")) ||
                            (first && strcmp(word_at(first, 0), word_at(p->argv, 0)) != 0);
         bool lacks_file = strstr(output, "No such file") || strstr(output, "does not exist");
 

@@ -98,8 +98,8 @@ json_t *inspect_read_neighbors(void);
 /* Fills in the rest of a program that has `group` and `settings`. */
 void program_load(struct program *p);
 void program_free(struct program *p);
-/* Returns whether something that runs before the program might create files or start servers. */
-bool program_is_prepared(const struct program *p);
+/* Returns whether something that runs before the program might create the path or, if that is "", start servers. */
+bool program_is_prepared(const struct program *p, const char *path);
 /* Reports what would keep systemd from starting the program's unit. */
 void inspect_unit(struct inspection *in, const struct program *p);
 /* Returns the UnitFileState of a unit, or "" if it is unknown. */
@@ -115,6 +115,7 @@ const char *const *program_config_paths(const struct program *p);
 /* Each of these functions adds to the description, and reports what this node lacks. */
 void inspect_files(struct inspection *in, struct program *p);
 void inspect_paths(struct inspection *in, const struct program *p); /* Requires inspect_files(). */
+void inspect_modules(struct inspection *in, const struct program *p);
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count);
 void inspect_backends(struct inspection *in, const struct program *p); /* Requires inspect_ports(). */
 void inspect_open_ports(struct inspection *in);                        /* Requires inspect_ports(). */
@@ -126,6 +127,8 @@ void inspect_same_paths(struct inspection *in);
 bool inspect_is_same_path(const json_t *group, const char *path);
 /* files.c. Returns false for the copies that editors leave behind, and for files that each machine generates. */
 bool inspect_is_compared_name(const char *name);
+/* paths.c. Returns whether an administrator installs the files at this path, as opposed to a running program. */
+bool inspect_is_installed(const char *path);
 /* ports.c. Returns whether a service or process of a group listens on the port. */
 bool inspect_port_is_managed(uint16_t port);
 

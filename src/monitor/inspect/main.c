@@ -177,6 +177,7 @@ static void inspect_programs(struct inspection *in)
                         program_load(p);
                         inspect_files(in, p);
                         inspect_paths(in, p);
+                        inspect_modules(in, p);
                         if (!json_get_bool(group, "is_standby"))
                                 continue;
                         inspect_unit(in, p);
@@ -206,6 +207,7 @@ static void finish_description(struct inspection *in)
                         break;
                 json_object_del(group, "config");
                 json_object_del(group, "paths");
+                json_object_del(group, "modules");
                 inspect_report_skipped(in, name, "the services of %s use too many files to be compared",
                                        in->self);
         }

@@ -27,7 +27,7 @@ static bool is_within_any(const char *path, const char *const *trees, size_t cou
         return false;
 }
 
-static bool is_installed(const char *path)
+bool inspect_is_installed(const char *path)
 {
         return is_within_any(path, installed_trees, ARRAY_SIZE(installed_trees));
 }
@@ -39,7 +39,7 @@ static const char *get_condition(const char *path, const struct stat *st)
 
         if (!S_ISDIR(st->st_mode))
                 return S_ISREG(st->st_mode) && st->st_size == 0 ? "empty" : "";
-        if (is_installed(path) || statvfs(path, &fs) == -1)
+        if (inspect_is_installed(path) || statvfs(path, &fs) == -1)
                 return "";
         if (fs.f_flag & ST_RDONLY)
                 return "read-only";
@@ -100,16 +100,16 @@ static void add_named_path(struct path_set *set, const char *named)
         char path[PATH_MAX];
         struct stat st;
 
-        if (!is_installed(named) && !is_within_any(named, working_trees, ARRAY_SIZE(working_trees)))
+        if (!inspect_is_installed(named) && !is_within_any(named, working_trees, ARRAY_SIZE(working_trees)))
                 return;
         /* A database server's package creates its directory in /run when that is needed. */
         bool is_created =
-                program_is_prepared(set->program) ||
+                program_is_prepared(set->program, named) ||
                 (json_get_string(set->program->settings, "data")[0] && path_is_within(named, "/run"));
         text_copy(path, sizeof(path), named);
         for (char *slash; (slash = strrchr(path, '/')); *slash = '\0')
-                if (examine(set, path, &st) && (S_ISDIR(st.st_mode) || is_installed(path)))
-                        add_path(set, path, &st, is_installed(path) || !is_created);
+                if (examine(set, path, &st) && (S_ISDIR(st.st_mode) || inspect_is_installed(path)))
+                        add_path(set, path, &st, inspect_is_installed(path) || !is_created);
 }
 
 /* Adds those entries of a directory that a program is known to read: the subdirectories of a database, and the
@@ -124,7 +124,7 @@ static void add_entries(struct path_set *set, const char *directory)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
                 if (inspect_is_compared_name(basename(*path)) && examine(set, *path, &st) &&
-                    (is_data ? S_ISDIR(st.st_mode) : is_installed(*path)))
+                    (is_data ? S_ISDIR(st.st_mode) : inspect_is_installed(*path)))
                         add_path(set, *path, &st, !is_data);
         globfree(&found);
 }
@@ -176,7 +176,7 @@ static bool is_unmounted(const char *path, const struct stat *st)
                 is_listed |= strcmp(e->mnt_dir, path) == 0 && !hasmntopt(e, "noauto");
         if (f)
                 endmntent(f);
-        bool is_empty = is_installed(path) &&
+        bool is_empty = inspect_is_installed(path) &&
                         glob(PATH_FORMAT("%s/*", path), GLOB_NOSORT, NULL, &found) == GLOB_NOMATCH;
         globfree(&found);
         return is_listed || is_empty;

@@ -218,13 +218,15 @@ void program_free(struct program *p)
 
 /* --- Obstacles to a start --- */
 
-bool program_is_prepared(const struct program *p)
+bool program_is_prepared(const struct program *p, const char *path)
 {
         static const char *const lists[] = {"RuntimeDirectory", "StateDirectory", "CacheDirectory",
                                             "LogsDirectory"};
         static const char *const dependencies[] = {"Requires", "Wants", "BindsTo"};
         const json_t *commands = json_object_get(p->unit, "ExecStartPre");
-        bool found = json_get_bool(p->settings, "after_program") || json_get_bool(p->settings, "after_mount");
+        /* No program creates the log directory of another. */
+        bool found = (json_get_bool(p->settings, "after_program") && !text_starts_with(path, "/var/log/")) ||
+                     json_get_bool(p->settings, "after_mount");
 
         /* If the program itself runs first, it only tests its configuration. */
         for (size_t i = 0; i < json_array_size(commands); i++)
@@ -250,7 +252,8 @@ static bool is_settled(const struct inspection *in, const struct program *p, con
         if (path[0] != '/' || inspect_is_provided(in, path) || text_starts_with(path, "/dev/") ||
             (json_get_bool(p->settings, "after_mount") && lstat(path, &st) == 0 && S_ISLNK(st.st_mode)))
                 return false;
-        return text_starts_with(path, "/etc/") || text_starts_with(path, "/usr/") || !program_is_prepared(p);
+        return text_starts_with(path, "/etc/") || text_starts_with(path, "/usr/") ||
+               !program_is_prepared(p, path);
 }
 
 static void require_path(struct inspection *in, const struct program *p, const char *setting,

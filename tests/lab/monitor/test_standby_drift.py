@@ -138,6 +138,17 @@ def test_only_the_files_that_a_program_reads_are_compared(lab, change, expected)
     assert {f["object"].split()[1] for f in run(change, self="alpha", peers=peers)["findings"] if f["group"]} == expected
 
 
+def test_a_missing_module_and_a_missing_log_directory_are_reported(servers):
+    """No file names the module, and the service before nginx might have created a missing directory."""
+    app = "[Service]\nExecStart=/usr/bin/python3 -c 'import ctypes, time; ctypes.CDLL(\"/usr/local/lib/driver.so\"); time.sleep(3000)'\n"
+    c = servers(units={"app": app}, groups=[group("web", "service app { }", "service nginx { }")], timing=CALM,
+                prepare="mkdir -p /usr/local/lib; cp /usr/lib/*/libanl.so.1 /usr/local/lib/driver.so")
+    c.start()
+    wait_healthy(c)
+    check_reported(c, [("rm /usr/local/lib/driver.so", "service-file-differs", "file /usr/local/lib/driver.so", "loaded this module"),
+                       ("rm -r /var/log/nginx", "service-test-failed", "service nginx", "/var/log/nginx")])
+
+
 def test_a_wrong_clock_is_reported(cluster):
     c = cluster(timing=CALM)
     clock = c.machine("beta").directory + "/wallclock"
