@@ -224,6 +224,10 @@ static void dispose_old_entry(struct applier *c, const char *file, uint64_t numb
         } else if (has_new_content(c, at, file, &after, new)) {
                 r.matches_manifest = r.same_content = true;
         }
+        /* A power cut leaves the files empty that were written just before it. Nothing in them can be lost. */
+        if (S_ISREG(after.st_mode) && after.st_size == 0 && new &&new->type == ITEM_FILE &&
+            !has_writer(at, file))
+                r.matches_manifest = r.same_content = true;
         switch (apply_choose_old_file_disposal(&c->primary_history, c->timeline, &r)) {
         case DISPOSAL_DISCARD:
                 if (old && (!new || new->type == ITEM_DIRECTORY))

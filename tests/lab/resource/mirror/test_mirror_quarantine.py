@@ -1,6 +1,7 @@
 """Quarantined files are a problem until they are restored or discarded."""
 import os
 import re
+import time
 
 import pytest
 
@@ -94,3 +95,16 @@ def test_deleted_files_are_restored_beside_an_earlier_release(cluster, earlier):
     assert not s.files("alpha")
     s.mirror("alpha", "restore", WWW)
     assert list(s.wait_alike("alpha")) == ["index.html"]
+
+
+def test_files_that_a_power_cut_has_left_empty_are_not_quarantined(cluster):
+    s = Site(cluster)
+    s.sh("alpha", "for n in 1 2 3; do echo receipt >order$n; done; sync .")
+    s.wait_replicated("alpha", time.monotonic())
+    s.c.power_cut("alpha")
+    s.c.wait_group("site", "beta", timeout=PATIENCE)
+    s.c.power_on("alpha", start=False)
+    s.sh("alpha", "truncate -s 0 order1 order2; echo other >order3")  # The kernel might have written them meanwhile.
+    s.c["alpha"].start()
+    s.wait_alike("beta")
+    assert [os.path.basename(path) for path in s.quarantined("alpha")] == ["order3"]
