@@ -524,7 +524,8 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
         const char *shown = r->ops->status_name ? r->ops->status_name(r) : resource_group_migration_state(g);
         size_t missing = g->held ? group_first_missing_resource(g) : g->count;
         bool is_retried = missing < g->count && g->resource[missing] == r;
-        if ((is_retried || resource_independent_failure(r)) && r->state != RESOURCE_STARTING)
+        if ((is_retried || r->keeps_crashing || resource_independent_failure(r)) &&
+            r->state != RESOURCE_STARTING)
                 shown = "failed";
         else if (r->config.stopped)
                 shown = NULL;

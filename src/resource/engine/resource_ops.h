@@ -203,6 +203,9 @@ struct resource {
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
         /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
         bool less_preferred;
+        /* The started resource does not stay up, although something other than haven restarts it. It is shown as
+         * failed, and haven adds no restarts of its own. */
+        bool keeps_crashing;
         bool stray; /* The resource is running here but was started outside haven (RESOURCE_EV_STRAY). */
         /* The instance that was started outside haven cannot damage data, because it is a read-only mount. */
         bool stray_is_harmless;

@@ -112,6 +112,20 @@ def test_a_service_that_systemd_restarts_for_ever_has_failed(servers):
     assert told(c["alpha"], "group-failed", "auto-restart")
 
 
+@pytest.mark.parametrize("seconds", [0, 3])
+def test_a_crash_loop_is_critical_and_ends_in_a_failover(servers, seconds):
+    """systemd's start limit never ends this loop. haven has its default timeouts and restarts."""
+    unit = ("[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=on-failure\nRestartSec=1\n"
+            "ExecStart=/bin/sh -c 'test -e /var/good && exec sleep infinity; sleep %d; exit 1'\n" % seconds)
+    c = servers(units={"app": unit}, prepare="touch /var/good", groups=group(["app"]))
+    c.start()
+    c["alpha"].sh("rm /var/good; systemctl kill -s KILL app")
+    c.wait_status(lambda s: s["health"] == "critical" and any(p["code"] == "resource-failed" for p in s["problems"]), "health is critical",
+                  timeout=45)
+    c.wait_group("web", "beta", timeout=90)
+    assert not told(c["alpha"], "group-broken", "service")
+
+
 def test_systemd_executes_itself_anew_while_services_start_and_stop(servers):
     """Every upgrade of systemd or libc does it; for a third of a second nobody answers."""
     c = servers(units={"app": SLEEP}, groups=group(["app"], '    restart = "0 in 5m"\n'))

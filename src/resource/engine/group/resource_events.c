@@ -258,7 +258,7 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
                 break;
         case RESOURCE_EV_FAILED:
                 text_copy(g->reason, sizeof(g->reason), message);
-                on_resource_failed(g, r, false);
+                on_resource_failed(g, r, r->keeps_crashing);
                 break;
         case RESOURCE_EV_PRIMARY_LOST:
                 text_copy(g->reason, sizeof(g->reason), message);

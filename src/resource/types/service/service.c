@@ -283,7 +283,8 @@ static void reset_operation_state(struct service_resource *s)
 {
         set_awaits_package(s, false);
         loop_timer_cancel(s->retry_timer);
-        s->command_sent = s->stopped_externally = s->external_job_seen = s->crashed = false;
+        s->command_sent = s->stopped_externally = s->external_job_seen = false;
+        s->crashed = s->r.keeps_crashing = false;
         s->r.external_restart_end = INSTANT_LONG_AGO;
         s->stop_error[0] = '\0';
         s->unstable_since = INSTANT_LONG_AGO;
@@ -554,7 +555,9 @@ static void handle_unit_state_while_started(struct service_resource *s,
                     frozen_externally ? "frozen outside of haven" : state->sub);
         if (was_stable || was_stopped)
                 s->unstable_since = now;
-        else if (!was_up)
+        r->keeps_crashing |=
+                s->crashed && instant_reached(now, instant_add(s->unstable_since, required_stable_uptime(r)));
+        if (!was_stable && !was_stopped && !was_up)
                 return;
         span left = span_between(now, instant_add(s->unstable_since, r->config.start_timeout));
         if (r->external_restart_end.us == INSTANT_NEVER.us)
@@ -797,7 +800,7 @@ static bool on_unstable_period_end(struct service_resource *s)
         if (s->up) {
                 duration_format(span_between(s->unstable_since, instant_now()), time);
                 s->unstable_since = INSTANT_LONG_AGO;
-                s->crashed = false;
+                s->crashed = r->keeps_crashing = false;
                 r->text[0] = '\0';
                 resource_report(
                         r, RESOURCE_EV_INFO,
