@@ -80,6 +80,9 @@ class Shop:
         self.excused["upload"].append((at - (MIRROR_LOSS if self.haven else 40), at))
         return at
 
+    def switch_on(self, machine):
+        machine.switch_on()
+
     def acknowledged(self, kind):
         return [visit["name"] for visit in self.visitors.since() if visit["kind"] == kind and visitors.is_served(visit)
                 and not any(start <= visit["ended"] and visit["began"] <= end for start, end in self.excused[kind])]
@@ -153,6 +156,18 @@ class Pair(Shop):
             machine.wait_up()
         wait_for(lambda: all(map(self.is_healthy, self.lab.nodes)), PATIENCE,
                  lambda: "health is OK:\n" + self.lab.nodes[0].sh("haven health || haven status", check=False).stdout, 1)
+
+    def switch_on(self, machine):
+        """Discards the files that the returning node has quarantined, as the health report advises."""
+        def discard():
+            for path in ("/var/www", "/var/lib/php/sessions"):
+                machine.sh("haven mirror discard " + path, check=False)
+            return self.is_healthy(machine)
+
+        machine.switch_on()
+        machine.wait_up()
+        wait_for(lambda: machine.sh("haven mirror wait", check=False).returncode == 0 and discard(), PATIENCE,
+                 lambda: machine.sh("haven status", check=False).stdout, 2)
 
     def replace(self, machine):
         """Follows "Replacing or reinstalling a node" of docs/operations.md, and the guide for what the shop needs besides."""

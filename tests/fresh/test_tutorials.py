@@ -33,7 +33,7 @@ def test_one_server_becomes_a_pair_and_one_server_again(debian):
         shop.wait_served()
         assert shop.get("?cart=water") == "coffee,tea,water on web2"
         shop.post.wait(mails + 1, "the mail about the failure", PATIENCE)
-        web1.switch_on()
+        shop.switch_on(web1)
         shop.wait_healthy()
         web2.sh("haven move shop web1")
 

@@ -207,7 +207,7 @@ def fail(shop):
 
 @event("power-cut", routine=False)
 def cut_power(shop):
-    fail(shop).switch_on()
+    shop.switch_on(fail(shop))
 
 
 @event("replacement", routine=False)
