@@ -366,7 +366,7 @@ A failover ends the blocking sessions at once, and a switchover after half a sec
 The server runs in the systemd unit of its package: _postgresql@VERSION-NAME_ in Debian's layout, _postgresql_ or _postgresql-VERSION_ for
 data in _/var/lib/pgsql_, and _mariadb_, _mysql_ or _mysqld_ for the *datadir* of the default option file. haven's drop-in
 _/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop* and *Restart*. The unit's other settings apply,
-as do *MYSQLD_OPTS* and Debian's file _environment_. Tested with Debian 12's units, and for MySQL with a unit that follows Ubuntu's.
+as do *MYSQLD_OPTS* and Debian's file _environment_. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
 
 *systemctl stop* or *restart* demotes a primary first, and a replica takes over. That is no failure, and begins no incident. haven then
 starts the server again, a replica only after the package manager has exited. *systemctl start* starts the server only if haven would, and

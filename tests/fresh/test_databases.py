@@ -121,8 +121,9 @@ class Site:
 
     def assert_routine(self, files):
         assert self.data_files() == files, "a node has taken a full copy\n" + self.story()
-        events = self.nodes[0].sh("haven events --all").stdout
-        assert "group-failed" not in events, events
+        for node in self.nodes:
+            log = node.sh("journalctl -u havend -o cat").stdout
+            assert "group-failed" not in log, log
         databases.check([self.writer])
 
 
@@ -144,12 +145,13 @@ def test_each_systemctl_verb_on_each_node(site):
     for command in [*commands, *("systemctl restart " + unit for unit in units if unit != engine.umbrella)]:
         for node in site.in_turn():
             site.type(node, command)
+    site.assert_routine(files)
+
+    # A masked unit has no ExecStop=. haven then sees only a server that a signal has ended, as after a kill.
     for node in site.in_turn():
         node.sh("systemctl mask --now " + engine.unit)
         site.writer.wait_commit(timeout=120)
         site.type(node, "systemctl unmask " + engine.unit)
-    site.assert_routine(files)
-
     for node in site.in_turn():
         site.type(node, "systemctl kill " + engine.unit)
     databases.check([site.writer])
