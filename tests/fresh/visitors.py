@@ -36,6 +36,7 @@ class Refused(Exception):
 
 class Visit:
     editor = {}  # the headers of the last login
+    logging_in = threading.Lock()  # WordPress forgets one of two simultaneous logins.
 
     def __init__(self, name):
         self.name, self.connect = name, 0.0
@@ -63,6 +64,16 @@ class Visit:
             raise Refused("a wrong cart")
 
     def login(self):
+        """While a login is in progress, or hangs, the editor reads instead."""
+        if not Visit.logging_in.acquire(blocking=False):
+            self.read()
+            return
+        try:
+            self.submit_password()
+        finally:
+            Visit.logging_in.release()
+
+    def submit_password(self):
         form = {"Content-Type": "application/x-www-form-urlencoded"}
         response = self.request("/wp-login.php", "log=editor&pwd=secret", form, (302,))
         cookies = {"Cookie": "; ".join(line.partition(";")[0] for line in response.headers.get_all("Set-Cookie", []))}
@@ -73,9 +84,11 @@ class Visit:
 
     def create(self, kind, body, headers):
         """An editor whose login has ended logs in again."""
-        path = "/?rest_route=/wp/v2/" + kind
-        if self.request(path, body, headers | Visit.editor, (201, 401, 403)).status != 201:
-            self.login()
+        path, used = "/?rest_route=/wp/v2/" + kind, Visit.editor
+        if self.request(path, body, headers | used, (201, 401, 403)).status != 201:
+            with Visit.logging_in:
+                if Visit.editor is used:
+                    self.submit_password()
             self.request(path, body, headers | Visit.editor, (201,))
 
     def post(self):
