@@ -10,7 +10,7 @@ import pytest
 import file_server
 from file_server import FILES, blocks, follow
 from guest import drbd_storm
-from guest.cluster import SLOW, SOCKET
+from guest.cluster import SOCKET
 from lab import wait_for
 from lab.haven import CALM, haven_program
 from lab.tools import run
@@ -157,11 +157,12 @@ def test_on_a_shared_disk(lab, guest):
 
 class Node(drbd_storm.Node):
     def sh(self, text):
-        """Guests have no systemd, so smbd is a `process`. drbdadm asks for a confirmation on a terminal."""
+        """Guests have no systemd, so smbd is a `process`. drbdadm asks for a confirmation on a terminal, and exits with 20 if its
+        lock is held."""
         config = self.cluster.config_path(self.name)
         text = text.replace("service smbd { }", 'process smbd { command = "/usr/sbin/smbd --foreground --no-process-group" }')
         text = text.replace("/etc/haven/haven.conf", config)
-        text = re.sub("drbdadm create-md .*", r"echo yes | script -qec '\g<0>' /dev/null", text)
+        text = re.sub("drbdadm create-md .*", r"until echo yes | script -qec '\g<0>' /dev/null; do [ $? = 20 ]; done", text)
         text = text.replace("# reports that the group is blocked", "| grep blocked")
         return self.machine.run("set -e; systemctl() { :; }; haven() { HAVEN_CONFIG=%s %s -s %s \"$@\"; }\n%s" % (
             config, haven_program(), SOCKET, text), timeout=180)
@@ -182,16 +183,16 @@ def test_on_drbd(lab, guest):
     servers = []
     for name in ("alpha", "beta"):
         data, state = (os.path.join(lab.directory, name + suffix) for suffix in (".data", ".state"))
-        run("truncate", "-s", "64M", data)
+        run("truncate", "-s", "96M", data)
         run("mkfs.ext4", "-q", state, "32M")
         servers.append(guest(name, memory=384, modules=["drbd", "dm-mod", "dm-snapshot"], disks=[data, state]))
     witness = Witness(lab)
-    c = Pair(lab, servers, prepare, arbiter=witness.arbiter(), timing=SLOW, groups=[])
+    c = Pair(lab, servers, prepare, arbiter=witness.arbiter(), timing={"heartbeat": "1s", "dead": "10s"}, groups=[])
     witness.serve("lab", c.key_path)
     witness.start()
     c.start(wait=False)
     c["alpha"].sh(file_server.OLD_SERVER % {"disk": "/dev/vg0/files"})
-    c["beta"].sh("lvextend -L +24M /dev/vg0/files")
+    c["beta"].sh("lvextend -L +56M /dev/vg0/files")
     follow(c, blocks("Prepare the servers"))
     for server in servers:
         server.run("cp /etc/samba/smb.conf {0}; sync {0}/smb.conf".format(server.directory))

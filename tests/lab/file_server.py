@@ -12,7 +12,7 @@ from lab.tools import ROOT, run
 
 ADDRESS = "10.77.0.150"
 FILES = "/var/files"  # Lab servers share /srv with the host.
-LAB_NAMES = {"10.0.0.111": ADDRESS, "10.0.0.0/24": "10.77.0.0/24", "/srv/files": FILES, "+128M": "+24M",
+LAB_NAMES = {"10.0.0.111": ADDRESS, "10.0.0.0/24": "10.77.0.0/24", "/srv/files": FILES, "+128M": "+56M",
              "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4": "/var/disk"}
 MISSING = [name for name in ("ganesha.nfsd", "smbd", "smbclient") if not shutil.which(name)]
 INSTALL = """printf '127.0.0.1 localhost\\n10.77.0.1 alpha\\n10.77.0.2 beta\\n' >/etc/hosts; echo >/etc/resolv.conf
