@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 static const char *const style_escapes[] = {"", "\033[32m", "\033[33m", "\033[1;31m", "\033[1m"};
 
@@ -96,7 +97,7 @@ void print_spaces(const struct styled_output *out, int n)
 void print_cell(const struct styled_output *out, enum text_style tint, const char *text, int width)
 {
         print_styled(out, tint, text);
-        print_spaces(out, width - (int)strlen(text) + 2);
+        print_spaces(out, MAX(width - (int)strlen(text) + 2, 1)); /* A longer text still ends in a space. */
 }
 
 void print_heading(const struct styled_output *out, const char *text)
