@@ -53,7 +53,7 @@ def test_a_problem_is_reported_everywhere_and_alerted_once(lab, cluster, alerts)
     first = leader(c)
     lost, other = [name for name in ("gamma", "beta", "alpha") if name != first]
     offline = "problem problem %s node-offline (redundancy-lost): %s is offline: " % (lost, lost)
-    assert c[lost].stop() == 0
+    c.power_cut(lost)
     wait_problem(c, "node-offline", node=lost)
     for name in (first, other):
         status, codes = health(c, name)
@@ -75,7 +75,7 @@ def test_a_problem_is_reported_everywhere_and_alerted_once(lab, cluster, alerts)
     c.haven("maintenance", "off")
     assert alerts("list", "resolved problem %s " % lost) == []
 
-    c[lost].start()
+    c.power_on(lost)
     wait_for(lambda: alerts("list", "resolved problem %s node-offline " % lost), 60, "the alert about the recovery")
     assert len(alerts("list", offline)) == 1
     assert alerts("usual", "problem") + alerts("usual", "resolved") == [] and alerts("usual", "up")

@@ -113,6 +113,8 @@ def edited(text, step):
         return re.sub(r"(?m)^ *%s .*\n" % re.escape(old.group(1)), lambda _: body, text)
     if what == "added to " + CONFIG:
         return text + "\n" + body
+    if what == "added to the director":
+        return re.sub(r"(?m)^(?= *virtual )", lambda _: body, text, count=1)
     assert what == CONFIG
     return body
 
