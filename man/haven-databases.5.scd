@@ -254,8 +254,11 @@ database, stop the group, move the kept directory into the place of the data dir
 ## Asynchronous, delayed and never-promoted replicas
 
 Nodes in *asynchronous*, *delay* or *never-promote* do not count when haven predicts a failover. The settings must leave at least one node
-that can become the primary. *haven reload* applies them; a primary that is added to one of them remains the primary until the group next
-moves.
+that can become the primary. A primary that is added to one of them remains the primary until the group next moves.
+
+While the nodes' files differ, the primary chooses the synchronous replicas and strict mode, the leader chooses the replica to promote, and
+each replica applies its own delay. A new primary whose file lacks *delay* makes a delayed PostgreSQL replica catch up at once. If you use
+*haven reload*, begin with the primary's node.
 
 *haven move* _GROUP_ _NODE_ switches over without loss to a node that only *asynchronous* names. The replica first becomes synchronous, so
 commits wait for it during the move. All other cases require *--accept-loss*; see _replicas.md_.
@@ -646,8 +649,8 @@ the other disk is out of date.
 ## Initialization
 
 A disk whose first and last megabyte contain only zeros is empty. haven initializes it and, on first use, creates the *type* of the
-*filesystem* section on it, by default ext4. Initialize any other disk with *drbdadm create-md NAME*, which needs a few megabytes at the end
-of the disk.
+*filesystem* section on it, by default ext4. Initialize any other disk with *drbdadm create-md NAME*; _file-server.md_ shows how to make
+room for the metadata.
 
 ## Diverged disks
 

@@ -430,8 +430,8 @@ unchanged.
 # QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
-	Formats a shared block device, or a file on a shared file system, for *arbiter disk* (*haven-arbiters*(5)). havend must be stopped on
-	all nodes.
+	Formats a shared block device, or a file on a shared file system, for *arbiter disk* (*haven-arbiters*(5)). To format the disk of a
+	running cluster again, first stop havend on all nodes.
 
 	haven uses 64 KiB of the device, plus one slot of 576 KiB per node. *--nodes* reserves slots for up to 16 nodes, so that you can add
 	nodes without stopping the cluster. The slot of a removed node is not reused.
@@ -511,10 +511,10 @@ Accept heartbeats only from cluster nodes:
 haven firewall | nft -f -
 ```
 
-Reload with a rollback, in case the change cuts off your access:
+Apply a change that undoes itself, in case the change cuts off your access:
 
 ```
-haven check && haven reload --confirm 60s
+haven apply --confirm 60s
 haven status && haven confirm
 ```
 
