@@ -73,9 +73,10 @@ static size_t round_up_to_blocks(size_t n)
         return (n + DISK_BLOCK_SIZE - 1) / DISK_BLOCK_SIZE * DISK_BLOCK_SIZE;
 }
 
+/* Each disk heartbeat reads all unused slots. They hold no secret, and sodium_is_zero() is far slower. */
 static bool is_zero(const uint8_t *bytes, size_t n)
 {
-        return sodium_is_zero(bytes, n);
+        return n == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, n - 1) == 0);
 }
 
 /* Computes a BLAKE2b digest of `bytes`, skipping the `size` bytes at offset `at` where the digest is stored.
