@@ -12,7 +12,8 @@
  *     T nd NAME           neighbour advertisement of ADDRESS6
  *     T ip6 NAME          IPv6 from ADDRESS6
  *
- * Ends on SIGTERM. */
+ * With PORT 0, no datagrams are sent, and the answers are read once in each interval, which costs less. An address of
+ * zeros is not asked for. Ends on SIGTERM. */
 #include "tool.h"
 
 #include <arpa/inet.h>
@@ -172,12 +173,14 @@ static void ask_all(int fd)
 {
         static size_t (*const questions[])(uint8_t *, const struct machine *) = {ask_arp, ask_ip, ask_nd,
                                                                                  ask_ip6};
+        bool has4 = address4.s_addr != INADDR_ANY, has6 = !IN6_IS_ADDR_UNSPECIFIED(&address6);
+        const bool is_asked[] = {has4, has4 && port != 0, has6, has6 && port != 0};
         uint8_t frame[FRAME] = {0};
 
         for (size_t m = 0; m < machine_count; m++)
                 for (size_t q = 0; q < sizeof(questions) / sizeof(*questions); q++)
                         /* no carrier, a full queue: as good as no answer */
-                        if (send(fd, frame, questions[q](frame, &machines[m]), 0) == -1)
+                        if (is_asked[q] && send(fd, frame, questions[q](frame, &machines[m]), 0) == -1)
                                 continue;
 }
 
@@ -295,7 +298,7 @@ static void run(int fd, int64_t interval_us)
                 }
                 now = now_us();
                 struct timespec wait = {0, due > now ? (due - now) * 1000 : 0};
-                if (ppoll(&p, 1, &wait, NULL) == 1)
+                if (ppoll(&p, port != 0, &wait, NULL) >= 0)
                         hear(fd);
         }
         hear(fd);

@@ -11,7 +11,7 @@ from .waiter import Waiter
 INTERVAL = 0.2
 ASK_INTERVAL = 0.05
 VISITOR_TIMEOUT = 30
-UNUSED = {4: "192.0.2.1", 6: "2001:db8::1"}
+UNUSED = {4: "0.0.0.0", 6: "::"}
 
 
 class Client:
@@ -19,10 +19,10 @@ class Client:
     `error` is the last text."""
 
     def __init__(self, machine, workload, family):
-        self.machine, self.workload = machine, workload
+        self.machine, self.workload, self.kind = machine, workload, {4: "arp", 6: "nd"}[family]
         self.acks, self.failures, self.error, self.started = [], [], "", now()
         addresses = {**UNUSED, family: workload.address}
-        self.asker = Asker(machine, addresses[4], addresses[6], interval=ASK_INTERVAL, name="asker-" + workload.name)
+        self.asker = Asker(machine, addresses[4], addresses[6], port=0, interval=ASK_INTERVAL, name="asker-" + workload.name)
         self.waiter = Waiter(machine, workload)
         self.ends = threading.Event()
         threading.Thread(target=self.run, daemon=True).start()
@@ -69,7 +69,7 @@ class Client:
         return [(a, b) for a, b in zip(times, times[1:]) if b - a >= 1]
 
     def claims(self):
-        return [claim for claim in self.asker.claims() if claim.kind in ("arp", "nd")]
+        return [claim for claim in self.asker.claims() if claim.kind == self.kind]
 
     def owner(self):
         """The node that has answered last for the virtual IP."""

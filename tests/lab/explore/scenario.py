@@ -108,8 +108,12 @@ def valid_pairs():
 
 
 def choose_seed(chance, covered):
-    """Returns the seed that covers most new pairs, of a few random ones."""
-    return max((chance.randrange(1 << 32) for _ in range(40)), key=lambda seed: len(pairs(choices(generate(seed))) - covered))
+    """Returns the seed that covers most new pairs for the size of its cluster, of a few random ones."""
+    def gain(seed):
+        s = generate(seed)
+        return len(pairs(choices(s)) - covered) / (s["nodes"] * len(s["workloads"]))
+
+    return max((chance.randrange(1 << 32) for _ in range(40)), key=gain)
 
 
 def without_actions(s, ids):

@@ -12,6 +12,8 @@ from . import scenario
 from .trial import run_scenario
 from .workloads import WORKLOADS
 
+START_INTERVAL = 4  # seconds until the load of a new scenario shows
+
 
 def missing(s):
     """Why this computer cannot run the scenario, or None."""
@@ -67,15 +69,15 @@ class Search:
             return
         print("seed %d: %s: %s; see %s" % (s["seed"], result["property"], result["text"], self.save(str(s["seed"]), s, result)), flush=True)
 
-    def run(self, scenarios):
-        """Takes the next scenario whenever a worker is free. Returns the numbers of scenarios and of failures."""
+    def run(self, scenarios, has_room=lambda: True):
+        """Takes the next scenario whenever a worker is free and the computer has room. Returns the numbers of scenarios and of failures."""
         running, count, failures, scenarios = {}, 0, 0, (s for s in scenarios if not missing(s))
         while True:
-            while len(running) < self.jobs and (s := next(scenarios, None)):
+            if (has_room() or not running) and len(running) < self.jobs and (s := next(scenarios, None)):
                 running[self.pool.submit(run_scenario, s, self.product)] = s
             if not running:
                 return count, failures
-            for done in concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED).done:
+            for done in concurrent.futures.wait(running, START_INTERVAL, concurrent.futures.FIRST_COMPLETED).done:
                 self.record(running.pop(done), done.result())
                 count, failures = count + 1, failures + bool(done.result()["property"])
 
