@@ -10,8 +10,7 @@
 
 /* --- Querying the state --- */
 
-/* Fetches the state of a DRBD device for inspect.c: from drbdsetup for DRBD 9, and from /proc/drbd for DRBD
- * 8.4. */
+/* The state of a device comes from drbdsetup for DRBD 9, and from /proc/drbd for DRBD 8.4. */
 
 #define PROC_DRBD_BUFFER_SIZE (256 * 1024) /* /proc/drbd has 200 to 400 bytes for each device. */
 
