@@ -18,6 +18,11 @@ def examples(path):
         return re.findall(r"```haven\n(.*?)```", f.read(), re.S)
 
 
+def completed(text):
+    """Puts an example that has only `address` sections into the configuration of docs/cloud.md."""
+    return re.sub(r"(?m)^    address .*\n", text, examples(ROOT + "/docs/cloud.md")[0]) if text.startswith("address ") else text
+
+
 @pytest.mark.parametrize("path", sorted(glob.glob(ROOT + "/docs/cloud*.md")), ids=os.path.basename)
 def test_the_examples_are_valid(lab, path):
     machine = lab.add_machine("alone", 1, [])
@@ -26,7 +31,7 @@ def test_the_examples_are_valid(lab, path):
     assert examples(path)
     for text in examples(path):
         with open(config, "w", encoding="utf-8") as f:
-            f.write(text.replace("cluster shop {", "cluster shop { key = " + key))
+            f.write(completed(text).replace("cluster shop {", "cluster shop { key = " + key))
         machine.run(haven_program(), "check", config)
 
 
