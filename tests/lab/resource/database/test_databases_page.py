@@ -1,6 +1,7 @@
 """docs/databases.md, typed word by word into two servers with Debian's PostgreSQL and a witness (see test_quickstart.py)."""
 import glob
 import os
+import re
 import shutil
 
 import pytest
@@ -8,7 +9,7 @@ import test_quickstart as page
 from databases_haven import missing
 from lab import Lab, wait_for
 from lab.server import UNITS, Server
-from lab.tools import PG_VERSION
+from lab.tools import PG_VERSION, ROOT
 
 PAGE = "docs/databases.md"
 NAMES = ["db1", "db2"]
@@ -20,6 +21,24 @@ ExecStart=/usr/bin/systemd-tmpfiles --create /usr/lib/tmpfiles.d/postgresql-comm
 [Install]
 WantedBy=multi-user.target
 """
+
+
+def split_at_configuration(path):
+    """Returns the steps of a page before, in and after its section "Configure the cluster", and the text of that section."""
+    with open(os.path.join(ROOT, path), encoding="utf-8") as f:
+        before, rest = f.read().split("## Configure the cluster")
+    text, steps = rest.split("\n## ")[0], page.steps(path)
+    first, last = before.count("\n"), (before + text).count("\n")
+    return [s for s in steps if s.line <= first], [s for s in steps if first < s.line <= last], [s for s in steps if s.line > last], text
+
+
+def steps_of_guide(path):
+    """The steps of a guide that configures the cluster as this tutorial does, with its own line for the database."""
+    before, _, after, text = split_at_configuration(path)
+    [database] = re.findall(r"(?m)^    \w+ main .*", text)
+    shared = [step._replace(body=[database if "postgresql main" in line else line for line in step.body])
+              for step in split_at_configuration(PAGE)[1]]
+    return before + shared + after
 
 
 def install_postgresql(play, name):

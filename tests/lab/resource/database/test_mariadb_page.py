@@ -67,7 +67,7 @@ def test_a_server_is_handed_over_and_taken_back(play):
     before = db1.sh(state).stdout
     kinds = {"sh": play.sh, "text": play.text, "haven": play.haven}
     try:
-        for step in page.steps(PAGE):
+        for step in test_databases_page.steps_of_guide(PAGE):
             kinds[step.kind](step)
     except (AssertionError, TimeoutError):
         print(play.story())
