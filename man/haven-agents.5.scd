@@ -12,7 +12,7 @@ ocf NAME { agent = PROVIDER:TYPE  parameter = value ... }
 
 # DESCRIPTION
 
-haven runs Pacemaker's resource agents unmodified. *haven agents* lists, describes and tests them. _agents.md_ is the guide.
+haven runs Pacemaker's resource agents unmodified. _agents.md_ is the guide.
 
 # SECTIONS
 
@@ -126,7 +126,7 @@ group vm {
 haven calls *validate-all* on the target, *migrate_to* on the source, *migrate_from* on the target, and *stop* on the source. The first
 three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_source and OCF_RESKEY_CRM_meta_migrate_target. *start-timeout*
 applies to *validate-all* and *migrate_from*. Health checks are suspended during the migration. Groups that leave a node together are
-migrated in parallel. A shutdown of havend waits for the migration.
+migrated in parallel.
 
 Until all nodes support live migration, a switchover restarts the resource.
 
@@ -166,9 +166,9 @@ Name each node by its host name, because some agents connect to the nodes by nam
 ## Replication
 
 For heartbeat:redis, valkey, pgsql, pgsqlms, mysql and mariadb, haven asks each replica every 5s whether it replicates. haven uses the same
-client program, socket and account as the agent. PostgreSQL must be version 10 or later. If a replica has not replicated for 15s, or cannot
-be asked, *haven health* lists the problem *instance-not-replicating*. The primary is asked too, and is listed as *instance-hung* if it
-does not answer for 15s. If its monitor action then times out, the primary has failed, and haven kills it before the stop action.
+client program, socket and account as the agent. PostgreSQL must be version 10 or later. The primary is asked too; see
+*instance-not-replicating* and *instance-hung* in _problems.md_. If the monitor action of a hung primary times out, the primary has failed,
+and haven kills it before the stop action.
 
 For other agents, the status of the resource says "replication is not verified". A switchover can then lose the writes that the replica
 lacks.

@@ -156,7 +156,7 @@ The values are escaped for JSON strings. With another Content-Type in *header*, 
 
 ## watch
 
-Defines hosts to monitor, which need not be cluster nodes. One node runs the checks. *haven checks* lists all watched services.
+Defines hosts to monitor, which need not be cluster nodes. One node runs the checks.
 
 *hosts* = _LIST_
 	Hosts on which each service is checked, as IP addresses or, if all checks of the watch support them, host names. Required.
@@ -294,7 +294,7 @@ Sends notifications by SMTP.
 
 ## alert webhook
 
-Sends notifications as JSON in an HTTP POST request; see *JSON*.
+Sends notifications by HTTP POST.
 
 *url* = _URL_
 	The http or https URL to post to. Required.

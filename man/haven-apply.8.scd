@@ -47,7 +47,7 @@ The command also waits for added groups to start, for at most 30 seconds or a qu
 blocked or was refused, the exit status is 1, but the configuration stays in effect.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon
-the change by themselves. *haven apply --list* shows whether the change was applied.
+the change by themselves. *--list* shows the outcome.
 
 Included files keep their paths relative to the main file, or their absolute paths. Files that are no longer included are deleted. A
 replaced file keeps its owner, and a symbolic link remains a link. The files can have at most 16 MiB in total.

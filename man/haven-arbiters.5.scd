@@ -52,8 +52,7 @@ default *dead* of this section. *haven check* reports both limits, and *haven di
 
 ## arbiter witness
 
-A strong arbiter on a third machine; see *WITNESS* in *havend*(8). A new cluster needs a majority of its nodes for the first start, so both
-of two nodes must be up.
+A strong arbiter on a third machine; see *WITNESS* in *havend*(8). It has no vote in a new cluster's first election.
 
 *address* = _LIST_
 	Addresses of one witness, which haven uses as alternative network paths. At most 8 addresses. Required.

@@ -216,7 +216,7 @@ Fetches a URL, using a new connection for each probe. The check does not decompr
 
 ## check icmp
 
-Sends ICMP echo requests (ping) and counts the replies. A reply does not prove that any service on the host works.
+Sends ICMP echo requests (ping) and counts the replies.
 
 *address* = _HOST_
 	Host to ping, over IPv4 or IPv6. Required.
@@ -460,16 +460,7 @@ node. *haven checks --try* waits for a trap for the *timeout*.
 
 # EXAMPLES
 
-A check of a group's web server, and a bash command that sends a trap. *cat* joins its lines into one datagram.
-
-```
-group web {
-	nodes = {alpha, beta}
-	service nginx { }
-	address 10.0.0.111/24 { }
-	check http { url = http://10.0.0.111/health  expect = ok  interval = 2s }
-}
-```
+_health-checks.md_ has examples of checks. This bash command sends a trap; *cat* joins its lines into one datagram.
 
 ```
 printf 'grp=backup\\nsvc=nightly\\nsta=0\\nsum=done\\n' | cat > /dev/udp/10.0.0.111/2583

@@ -4,16 +4,6 @@ haven-cloud(7)
 
 haven-cloud - virtual IPs that a cloud provider's API moves between the nodes
 
-# SYNOPSIS
-
-```
-address 203.0.113.10/32 {
-	device = eth0
-	provider = hetzner-floating
-	provider-credentials = /etc/haven/hetzner.token
-}
-```
-
 # DESCRIPTION
 
 If an *address* section of *haven.conf*(5) has a *provider*, haven asks that provider's API to route the address to the active node, and
@@ -102,8 +92,8 @@ For a script, the pauses between retries grow to an eighth of *provider-interval
 	node. The servers' other aliases are kept. The check tests the token with an update of the network that changes nothing.
 
 *aws-private*
-	A secondary private IPv4 address of an EC2 network interface. All nodes must be in one subnet. An Elastic IP that is associated with the
-	address moves with it. The check cannot test the permission to assign the address.
+	A secondary private IPv4 address of an EC2 network interface. All nodes must be in one subnet. The check cannot test the permission to
+	assign the address.
 
 *aws-elastic*
 	An Elastic IP, which haven associates with the primary private address of the node's interface. An interface can have only one such
@@ -123,7 +113,7 @@ For a script, the pauses between retries grow to an eighth of *provider-interval
 	Any other provider. See *PROVIDER SCRIPTS*.
 
 A node finds its own identity at the provider from the metadata service (Hetzner Cloud, AWS) and from the MAC address of the virtual IP's
-interface. The configuration is therefore the same on all nodes.
+interface.
 
 # CREDENTIALS
 
@@ -133,8 +123,8 @@ Hetzner Cloud
 	The API token, on the first line.
 
 AWS
-	The lines *AWS_ACCESS_KEY_ID=*_ID_ and *AWS_SECRET_ACCESS_KEY=*_KEY_, and optionally *AWS_SESSION_TOKEN=*_TOKEN_. Without the setting,
-	haven uses the IAM role of the instance, which is preferable.
+	The lines *AWS_ACCESS_KEY_ID=*_ID_ and *AWS_SECRET_ACCESS_KEY=*_KEY_, and optionally *AWS_SESSION_TOKEN=*_TOKEN_. Prefer the instance's
+	IAM role.
 
 OpenStack
 	The lines *OS_APPLICATION_CREDENTIAL_ID=*_ID_ and *OS_APPLICATION_CREDENTIAL_SECRET=*_SECRET_.
@@ -175,7 +165,7 @@ failure, haven quotes the program's standard error.
 |  any other
 :  A temporary error.
 
-The file _examples/cloud/hetzner-robot_ in the documentation directory is an example.
+See _examples/cloud/hetzner-robot_.
 
 # LIMITS
 

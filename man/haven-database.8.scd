@@ -62,14 +62,12 @@ Each server runs one operation at a time. If you interrupt the command, the curr
 	*--accept-loss*. Rebuilding a delayed replica always requires that option.
 
 *adopt* _GROUP_ _NODE_ *--accept-loss*
-	Starts the group with the data that is on _NODE_, for a point-in-time recovery. First run *haven stop*, wait until *haven database
-	status* shows that the servers have stopped, and restore the data directory. The other nodes become replicas, and keep their old data as
-	*haven-databases*(5) describes.
+	Starts the group with the data that is on _NODE_, for a point-in-time recovery. The group's servers must be stopped; _backup.md_ has the
+	procedures. The other nodes become replicas, and keep their old data (*haven-databases*(5)).
 
 	For PostgreSQL, haven first runs *pg_verifybackup* on the database files if the backup has a _backup_manifest_. It then recovers the
 	backup in single-user mode. If you have created _recovery.signal_, haven afterwards comments out *restore_command* and the recovery
-	target in _postgresql.auto.conf_. For MariaDB, run *mariadb-backup --prepare* and replay any binary logs yourself, before you move the
-	backup into the data directory.
+	target in _postgresql.auto.conf_. For MariaDB, you must prepare the backup and replay the binary logs.
 
 	The data becomes the group's data only after the server has started on it once, read-only. If a step fails, *adopt* prints the reason,
 	and the group stays stopped. Either restore again and repeat *adopt*, or run *haven start* to continue with the data of a synchronous

@@ -4,16 +4,6 @@ haven-databases(5)
 
 haven-databases - replication and failover of PostgreSQL, MariaDB, MySQL and DRBD disks
 
-# SYNOPSIS
-
-```
-group shop-db {
-	nodes = {alpha, beta}
-	address 10.0.0.100/24 { }
-	postgresql main { data = /var/lib/postgresql/15/main }
-}
-```
-
 # DESCRIPTION
 
 A *postgresql*, *mariadb* or *mysql* section in a group of *haven.conf*(5) runs a replicated database, and a *drbd* section a replicated
@@ -79,112 +69,112 @@ A *postgresql* _NAME_ { } section defines a PostgreSQL server. All nodes of the 
 	With *yes*, haven only reports a server that needs a restart after a package upgrade. See *Package upgrades*. Default: no.
 
 *start-timeout* = _TIME_
-	Time allowed for the server to accept writes as the primary. It also limits a switchover's wait for the replica. A server is not
-	killed for exceeding it; see *Slow start*. Range: 1s to 1h. Default: 1m.
+	Time allowed for the server to accept writes as the primary. It also limits a switchover's wait for the replica. See *Slow start*.
+	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
 	Time allowed for the resource to stop. Range: 1s to 1h. Default: 1m.
 
 ## mariadb
 
-A *mariadb* _NAME_ { } section defines a MariaDB server (the test suite runs 10.11). See also the section *MARIADB*.
+A *mariadb* _NAME_ { } section defines a MariaDB server (the test suite runs 10.11). The settings have the same meaning as for *postgresql*.
+See also the section *MARIADB*.
 
 *data* = _PATH_
 	The data directory, such as _/var/lib/mysql_. Required.
 
 *port* = _NUMBER_
-	The TCP port. 0 selects the server's configured port, or else 3306. Range: 0 to 65535. Default: 0.
+	0 selects the server's configured port, or else 3306. Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
-	The server's configuration file. Default: the option file that MariaDB reads when none is specified.
+	Default: the option file that MariaDB reads when none is specified.
 
 *programs* = _PATH_
-	The directory of the server's executables. Default: detected automatically.
+	Default: detected automatically.
 
 *user* = _NAME_
-	The user that runs the server and owns the data. Default: mysql.
+	Default: mysql.
 
 *replication-tls* = *prefer*|*require*|*verify*
-	As for *postgresql*: *prefer* uses TLS if the primary offers it, *require* insists on it, and *verify* also checks the certificate. A
-	full copy is always encrypted, with a key that is derived from the cluster key. Default: prefer.
+	A full copy is always encrypted, with a key that is derived from the cluster key. Default: prefer.
 
 *replication-ca* = _PATH_
-	As for *postgresql*. Default: none.
+	Default: none.
 
 *asynchronous* = _LIST_
-	As for *postgresql*. Default: none.
+	Default: none.
 
 *delay* = _LIST_
-	As for *postgresql*. Default: none.
+	Default: none.
 
 *never-promote* = _LIST_
 	As for *postgresql*, but these replicas are asynchronous, because the only synchronous replica must be able to take over. Default: none.
 
 *synchronous-strict* = *yes*|*no*
-	As for *postgresql*. Default: no.
+	Default: no.
 
 *hang-timeout* = _TIME_
-	As for *postgresql*. Range: 0s to 1h. Default: 20s.
+	Range: 0s to 1h. Default: 20s.
 
 *manual-restart* = *yes*|*no*
-	As for *postgresql*. Default: no.
+	Default: no.
 
 *start-timeout* = _TIME_
-	As for *postgresql*. Range: 1s to 1h. Default: 1m.
+	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	As for *postgresql*. Range: 1s to 1h. Default: 1m.
+	Range: 1s to 1h. Default: 1m.
 
 ## mysql
 
 A *mysql* _NAME_ { } section defines a server of MySQL 8.0, from 8.0.27 on, or of MySQL 8.4 (the test suite runs 8.0.33 and 8.4.2). All
-nodes need the same version, or a full copy can fail. See also the section *MYSQL*.
+nodes need the same version, or a full copy can fail. The settings have the same meaning as for *postgresql*. See also the section *MYSQL*.
 
 *data* = _PATH_
 	The data directory, such as _/var/lib/mysql_. Required.
 
 *port* = _NUMBER_
-	The TCP port. 0 selects the server's configured port, or else 3306. Range: 0 to 65535. Default: 0.
+	0 selects the server's configured port, or else 3306. Range: 0 to 65535. Default: 0.
 
 *config* = _PATH_
-	The server's configuration file. Default: _/etc/mysql/my.cnf_, or else _/etc/my.cnf_.
+	Default: _/etc/mysql/my.cnf_, or else _/etc/my.cnf_.
 
 *programs* = _PATH_
-	The directory of the server's executables. Default: detected automatically.
+	Default: detected automatically.
 
 *user* = _NAME_
-	The user that runs the server and owns the data. Default: mysql.
+	Default: mysql.
 
 *replication-tls* = *prefer*|*require*|*verify*
 	MySQL always replicates with TLS, so *prefer* and *require* are equivalent. With *verify*, the replica checks the primary's certificate
 	as for *postgresql*; a full copy checks its issuer, but not its address. Default: prefer.
 
 *replication-ca* = _PATH_
-	As for *postgresql*. Default: none.
+	Default: none.
 
 *asynchronous* = _LIST_
-	As for *postgresql*. Default: none.
+	Default: none.
 
 *delay* = _LIST_
-	As for *postgresql*. Default: none.
+	Default: none.
 
 *never-promote* = _LIST_
 	As for *mariadb*. Default: none.
 
 *synchronous-strict* = *yes*|*no*
-	As for *postgresql*. Default: no.
+	Default: no.
 
 *hang-timeout* = _TIME_
-	As for *postgresql*. Range: 0s to 1h. Default: 20s.
+	Range: 0s to 1h. Default: 20s.
 
 *manual-restart* = *yes*|*no*
-	As for *postgresql*. Default: no.
+	Default: no.
 
 *start-timeout* = _TIME_
-	As for *postgresql*. Range: 1s to 1h. Default: 1m.
+	Range: 1s to 1h. Default: 1m.
 
 *stop-timeout* = _TIME_
-	As for *postgresql*. Range: 1s to 1h. Default: 1m.
+	Range: 1s to 1h. Default: 1m.
 
 ## drbd
 
@@ -241,12 +231,9 @@ A node that returns rolls back its unacknowledged writes, catches up, and become
 ## Data that an operator did not choose
 
 After *haven database adopt* or *haven move --accept-loss*, the other nodes may have the only complete copy of some data. Each of them
-therefore keeps all of its data when it is next resynchronized, even if it was offline during the command:
-
-- PostgreSQL keeps the data directory as _DATA.haven-old_, with its tablespaces and WAL (*haven-postgresql*(5)).
-- MariaDB and MySQL keep the data in _DATA/.haven_ (see *Preserved data*). A delayed or lagging replica also does so, together with its
-  relay log, if that log has transactions that the chosen data lacks.
-- DRBD keeps an LVM snapshot that is as large as the volume, unless *keep* is *no*.
+therefore keeps all of its data when it is next resynchronized, even if it was offline during the command; see *haven-postgresql*(5),
+*Preserved data* and *Diverged disks*. So does a delayed or lagging MariaDB or MySQL replica, together with its relay log, if that log has
+transactions that the chosen data lacks. Unless *keep* is *no*, DRBD keeps a snapshot as large as the volume.
 
 Only an operator removes these copies. A node that has no room for the copy waits, and its status names the remedies. To return to a kept
 database, stop the group, move the kept directory into the place of the data directory, and run *haven database adopt*.
@@ -276,9 +263,8 @@ not reach back far enough.
 ## Strict mode
 
 With *synchronous-strict = yes*, commits wait until a replica has become synchronous and has confirmed them; a replica that is configured as
-asynchronous does not count. Reads continue, and *haven health* reports *writes-suspended*.
-
-Commits also wait at the first start and after each move, until the new primary has a synchronous replica.
+asynchronous does not count. Commits thus also wait at the first start and after each move. Reads continue, and *haven health* reports
+*writes-suspended*.
 
 A waiting transaction can take effect even if its client cancels it or disconnects. With MariaDB, a commit could wait forever: its locks can
 block the copy to a new replica, and a replica never confirms what it received before it became synchronous. haven then disconnects the
@@ -297,7 +283,7 @@ for a fast shutdown, without a time limit. *haven database adopt* also waits. To
 Every 5 seconds, haven opens a new connection to each server and runs a query. It then reads a block and writes a temporary block in the
 data directory and, for PostgreSQL, in _pg_wal_ and each tablespace. A slow answer counts as a response, and so does an error that means
 "busy": too many connections, a lock or a timeout. After 10 seconds or half of *hang-timeout*, whichever is shorter, *haven health* reports
-*data-server-hung* if there is no response, and *data-server-refusing* for any other error or a read-only or failed file system.
+*data-server-hung* or, after any other error, *data-server-refusing*.
 
 After *hang-timeout* without a response, haven kills the primary, and a synchronous replica takes over. Processes that are stuck in disk I/O
 do not delay the failover, because they cannot acknowledge a write without the replica. haven does not kill the primary in maintenance mode,
@@ -339,15 +325,14 @@ In a switchover, the primary serves clients until the replica needs at most 2 se
 also runs a checkpoint for up to 10 seconds. If the replica still lags after *start-timeout* or 60 seconds, whichever is shorter, *haven
 move* fails, and the primary and the groups that depend on it keep running. *haven health* then reports *data-replica-lagging*; the replica
 can still take over after a failure. If no other node can run the group, the switchover proceeds despite the lag. If the replica fails
-meanwhile, the switchover is canceled, and even a primary in standby keeps serving until a replica can take over.
+meanwhile, the switchover is canceled, and even a primary in standby keeps serving until a replica can take over. For failover slots, see
+*haven-postgresql*(5).
 
 If the services that use the database have not stopped after 2 seconds, haven ends the client sessions, for which a connection pooler might
 be waiting.
 
 While a MariaDB primary runs a long *ALTER TABLE* or a transaction of 100,000 rows or more, or replicates from a server outside the cluster,
 a failback waits and a command is refused. After *--force*, haven cancels the write and waits for its rollback.
-
-A switchover of PostgreSQL also waits for the replica's copies of failover slots; see *haven-postgresql*(5).
 
 ## Sessions that delay a role change
 
@@ -454,7 +439,7 @@ haven overrides these options without editing the option files. *haven check* sh
 
 *bind_address*, *skip_networking*
 	haven adds the node's address, the group's virtual IPs, and those of groups that read from this database (*reads*). With
-	*skip_networking*, the server listens only on these. A virtual IP that is added later requires a restart.
+	*skip_networking*, the server listens only on these. A virtual IP that is added later requires a restart (*data-restart-pending*).
 
 haven keeps your settings for *log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs. By default, the binary logs are
 named _haven-bin_, are stored in the data directory, and expire after three days.
@@ -496,10 +481,8 @@ So that *max_connect_errors* cannot lock out a node, haven runs *FLUSH HOSTS* ev
 
 ## Readiness checks
 
-Every 10 seconds, haven checks each running server for faults that would show only at its next start or promotion:
-
-*data-config-invalid*
-	The server would not start with the present option files.
+Every 10 seconds, haven checks each running server for faults that would show only at its next start or promotion. Besides invalid option
+files, it reports these:
 
 *data-promotion-blocked*
 	*tx_read_only*, *innodb_read_only* or *innodb_force_recovery* is set, or the certificate that *replication-tls* requires is missing.
@@ -507,9 +490,6 @@ Every 10 seconds, haven checks each running server for faults that would show on
 *data-settings-differ*
 	A replica differs from the primary in its loaded plugins or in a variable that clients notice, such as *sql_mode*, *time_zone*,
 	*character_set_server*, *max_connections* or *max_allowed_packet*.
-
-*data-restart-pending*
-	A virtual IP was added after the server started.
 
 ## Non-transactional tables
 
@@ -565,8 +545,8 @@ _relay-log-TIME_
 # MYSQL
 
 The subsections *Synchronous replica*, *Readiness checks* and *Preserved data* of *MARIADB* apply to MySQL too, and so do the rules for
-external replicas and for a server that was started outside haven. However, a new MySQL primary does not fetch transactions from another
-replica.
+external replicas, for a lost or unusable relay log, and for a server that was started outside haven. However, a new MySQL primary does not
+fetch transactions from another replica.
 
 ## Options that haven overrides in MySQL
 
@@ -593,7 +573,7 @@ directory belong to the node: they are not replicated, and a full copy leaves th
 
 ## What haven refuses in MySQL
 
-*haven check* reports the following as "incompatible". haven neither takes control of such a server nor stops it.
+The following are "incompatible", with the same effect as in MariaDB:
 
 - A table that does not use InnoDB. *haven database adopt* refuses such data too.
 - Option files that the server rejects.
@@ -631,14 +611,10 @@ would block its copy. haven then disconnects all clients once, and holds a globa
 
 A server that shuts down reports success for commits that the replica has not received. haven therefore preloads _haven-preload-mysql.so_,
 which disconnects all clients before any shutdown begins, and lets the server listen on an address that the node does not have yet. An
-AppArmor or SELinux policy must let the server load that library from _/usr/lib/haven_, as AppArmor's abstraction _base_ does. An
-installation outside _/usr_ uses the copy in its directory _libexec/haven_. A server
-with file capabilities ignores the library; remove them with *setcap -r*.
+AppArmor or SELinux policy must let the server load that library from _/usr/lib/haven_. An installation outside _/usr_ uses the copy in its
+directory _libexec/haven_. A server with file capabilities ignores the library; remove them with *setcap -r*.
 
 Never turn *rpl_semi_sync_source_enabled* off yourself.
-
-A replica must catch up before it can be promoted if its relay log was deleted or cannot be applied, or if its machine has crashed and
-*sync_relay_log* is not 1.
 
 # DRBD
 
@@ -658,9 +634,9 @@ Unless the group sets *accept-split*, haven never makes both nodes primary. If a
 the group. Before it overwrites the other disk, in this case or after *--accept-loss*, it creates an LVM snapshot whose name contains the
 date and the epoch. *haven files* lists the snapshots, which take up space and slow down writes until you remove them.
 
-A diverged disk that is not a logical volume is left unchanged, unless *keep* is *no*, and the group runs without a replica. Save its data,
-and run *drbdadm invalidate NAME* on its node. Run that command also if a backing disk was reverted while DRBD was down, because DRBD would
-take it for up to date.
+A diverged disk that is not a logical volume is left unchanged, unless *keep* is *no*, and the group runs without a replica. See
+_split-brain.md_. Run *drbdadm invalidate NAME* on a node whose backing disk was reverted while DRBD was down, because DRBD would take it
+for up to date.
 
 A replica that was promoted outside haven, for example with *drbdadm primary*, may have lost acknowledged writes, so haven does not promote
 it until it has been resynchronized. The replica stays disconnected until the other node has been promoted, because DRBD could otherwise
@@ -677,7 +653,7 @@ exactly its previous size. Do not run *drbdadm create-md* on the only current di
 # FILES
 
 These files are in the subdirectory _.haven_ of a MariaDB or MySQL data directory. Do not create, edit or delete them. _running-BOOT_,
-_stopped_, _crashed_, _outside_ and _new-copy_ are empty files. *haven-postgresql*(5) lists the files for PostgreSQL.
+_stopped_, _crashed_, _outside_ and _new-copy_ are empty files.
 
 _running-BOOT_
 	The server was started, and its files have not been synced since. _BOOT_ is the first 8 characters of the kernel's boot ID.

@@ -28,21 +28,19 @@ Every node of the group checks the real servers continuously, so a node that tak
 
 # DIRECTORS THAT ARE ALSO REAL SERVERS
 
-This setup requires two groups; see *EXAMPLES*. One has *everywhere = yes*, and contains *realserver* and the service. The other contains
-the *director*, with *forward = direct*, and the *address*. Only the active director answers ARP requests and neighbor solicitations for the
-virtual IP.
+This setup requires two groups, as in _examples/two-directors-that-serve.conf_. One has *everywhere = yes*, and contains *realserver* and
+the service. The other contains the *director*, with *forward = direct*, and the *address*.
 
 A node of an *everywhere* group is drained for two seconds before *haven standby* or a shutdown stops that group, if a real server has an
 address of its *node* section. Until the node is online again, that server gets new connections only if too few others are left.
 
-In the table of the standby director, only the local node has a weight, so that packets are not forwarded back. A node counts as a real server if an
-address of one of its interfaces or *realserver* resources is listed as one.
+In the table of the standby director, only the local node has a weight. A node counts as a real server if an address of one of its
+interfaces or *realserver* resources is listed as one.
 
 # HEALTH CHECKS AND QUORUM
 
 A server is healthy while it passes all checks of its pool, or has not been checked yet. Before its first check, it gets clients only if too
-few other servers are left. The setting *failed* decides whether a failed server is removed from the table or _quiesced_, that is, given
-weight 0. A drained server does not count as healthy.
+few other servers are left. A _quiesced_ server (see *failed*) has weight 0. A drained server does not count as healthy.
 
 A slow server stays in use. A hung one is replaced sooner if another server is healthy; see *Slow services* in *haven-checks*(7).
 
@@ -109,8 +107,7 @@ seconds. A director that stops sends them again, for at most half a second. Afte
 *persistence* of their client.
 
 A connection that the new director does not know is reset. With the scheduler *sh* or *mh*, it survives if both directors happen to choose
-the same server, because haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*. With direct routing or a tunnel, a client whose real
-server has failed is reset only when it sends a packet.
+the same server, because haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*. See also _known-faults.md_.
 
 # NFTABLES BACKEND
 
@@ -338,11 +335,6 @@ haven kills a command after 60 seconds. A command that fails is reported in *hav
 
 With *backend = ipvs*, the kernel loads the *ip_vs* module and the scheduler modules (such as *ip_vs_wlc*) on demand. If a module is
 missing, the director fails to start.
-
-# EXAMPLES
-
-_load-balancing.md_ configures two directors with NAT. _examples/two-directors-that-serve.conf_ has two nodes that are both directors and
-real servers.
 
 # SEE ALSO
 

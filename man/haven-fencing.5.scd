@@ -18,9 +18,8 @@ better. The node is reset if it hangs, or if its lease has expired while an excl
 If the watchdog of an unresponsive node was armed, the other nodes take over its groups with *exclusive = data* after twice *timeout*, plus
 *reset*, plus a margin for clock drift. With *arbiter ping* or *arbiter none*, the watchdog proves nothing.
 
-Some drivers disarm the watchdog when havend is killed. haven then reports *watchdog-unreliable*; load the driver with *nowayout=1*. A
-failure to arm the watchdog is reported and retried every 10 s. Only a clean shutdown of havend or *haven detach* disarms the watchdog. Its
-settings cannot be changed while havend runs.
+If haven reports *watchdog-unreliable*, load the driver with *nowayout=1*. A failure to arm the watchdog is reported and retried every 10 s.
+Only a clean shutdown of havend or *haven detach* disarms the watchdog. Its settings cannot be changed while havend runs.
 
 *device* = _PATH_
 	The watchdog device, which no other program may use; see RuntimeWatchdogSec in *systemd-system.conf*(5). Default: /dev/watchdog.
@@ -41,7 +40,6 @@ haven powers off an unresponsive node that might still run a group with *exclusi
 has succeeded and a *status* query reports that the power is off.
 
 A newly started havend fences a node that it has never heard from only after *start-wait*, and never with *arbiter ping* or *arbiter none*.
-With *arbiter fence*, it never obtains a quorum by powering off such a node.
 
 A node is powered off automatically at most three times in ten minutes, and after that only by *haven fence*.
 
@@ -88,8 +86,8 @@ A node is powered off automatically at most three times in ten minutes, and afte
 	With *reboot*, the node is powered on again once it is confirmed to be off, if the agent's metadata lists *reboot* and *on* and does not
 	require unfencing. With *off*, the node stays powered off. Default: reboot.
 
-	A storage or fabric agent, such as fence_scsi or fence_brocade, only disconnects the node. Reboot the node before you reconnect it. With
-	*arbiter fence*, no *level* may consist only of such agents.
+	A storage or fabric agent, such as fence_scsi or fence_brocade, only disconnects the node. Reboot the node before you reconnect it. See
+	*STORAGE FENCING*.
 
 *unfence* = *yes*|*no*
 	With *yes*, each node runs the agent's *on* action for itself when havend starts; see *STORAGE FENCING*. Default: no.
@@ -195,8 +193,7 @@ The settings of the *fence* section apply with these differences:
   succeeded.
 - *confirm* only determines whether the readiness check tests the device (*stonith -S*).
 
-The plugins *null*, *ssh* and *external/ssh* can report that a node has been fenced although it is still running, so use them only in tests.
-They raise *fence-test-plugin*, and are refused with *arbiter fence*.
+The plugins *null*, *ssh* and *external/ssh* can report success falsely. Use them only in tests; they are refused with *arbiter fence*.
 
 # READINESS CHECKS
 
@@ -230,23 +227,7 @@ fails twice within a few seconds, or takes 12 s or more to fail.
 
 # EXAMPLES
 
-Power two servers off through their IPMI interfaces, and use fencing as the arbiter:
-
-```
-arbiter fence { }
-fence ipmi-alpha {
-	agent         = fence_ipmilan
-	node          = alpha
-	option        = {"ip=192.168.7.21", "username=haven", "lanplus=1"}
-	password-file = /etc/haven/ipmi.password
-}
-fence ipmi-beta {
-	agent         = fence_ipmilan
-	node          = beta
-	option        = {"ip=192.168.7.22", "username=haven", "lanplus=1"}
-	password-file = /etc/haven/ipmi.password
-}
-```
+_examples/fence.conf_ powers two servers off through their IPMI interfaces.
 
 # SEE ALSO
 

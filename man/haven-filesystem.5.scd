@@ -4,21 +4,9 @@ haven-filesystem(5)
 
 haven-filesystem - failover of file systems on shared disks, and of NFS servers
 
-# SYNOPSIS
-
-```
-group files {
-	nodes = {alpha, beta}
-	filesystem /srv/data { device = /dev/disk/by-id/wwn-0x5000c500a1b2c3d4 }
-	nfs home { export = /srv/data/home }
-	address 10.0.0.111/24 { }
-}
-```
-
 # DESCRIPTION
 
-A *filesystem* section manages a file system on shared storage. The active node mounts it, and another node does so only after that node has
-unmounted it or is confirmed to be off.
+A *filesystem* section manages a file system on shared storage. _shared-disk.md_ and _file-server.md_ are the guides.
 
 # SECTIONS
 
@@ -67,8 +55,8 @@ _/etc/fstab_, or give it the *noauto* option there.
 
 ## nfs
 
-An *nfs* _NAME_ section in a group runs NFS-Ganesha for NFS 4.0 to 4.2, and optionally version 3; see _file-server.md_. Clients of a
-*mirror* must mount again after every move. Changes of *export*, *clients*, *read-only* and *squash* need no restart.
+An *nfs* _NAME_ section in a group runs NFS-Ganesha for NFS 4.0 to 4.2, and optionally version 3. Clients of a *mirror* must mount again
+after every move. Changes of *export*, *clients*, *read-only* and *squash* need no restart.
 
 Place the section after the file system and immediately before the virtual IP, because clients must be able to reconnect within 30 seconds
 of the server's start.
@@ -91,8 +79,8 @@ of the server's start.
 	can then mount NFSv3 only with *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not
 	be set.
 
-	Clients must also reach the TCP and UDP ports 111, 4045, 4046 and 20048. The virtual IP must reach rpcbind, rpc.statd and the lock
-	manager of each client, or the client loses its locks in a failover.
+	_ports-and-files.md_ lists the further ports. The virtual IP must reach rpcbind, rpc.statd and the lock manager of each client, or the
+	client loses its locks in a failover.
 
 *read-only* = yes|no
 	Whether the directories are exported read-only. Default: no.
@@ -136,12 +124,13 @@ of the server's start.
 # FENCING AND SPLIT BRAIN PROTECTION
 
 A group with a file system on a shared disk always has *exclusive = data*, and cannot use *accept-split*. With an even number of nodes, it
-requires fence devices or a strong arbiter. *haven-groups*(5) says when such a group can fail over.
+requires fence devices or a strong arbiter. See *haven-groups*(5).
 
 ## SCSI reservations
 
-With *guard = reservation*, the disk accepts writes only from the active node, by a SCSI-3 persistent reservation. A failover then needs no
-confirmation that the other node is off. Fibre Channel, SAS and iSCSI arrays can provide these reservations.
+With *guard = reservation*, the disk accepts writes only from the active node, by a SCSI-3 persistent reservation. That also blocks writes
+through a manual mount. A failover then needs no confirmation that the other node is off. Fibre Channel, SAS and iSCSI arrays can provide
+these reservations.
 
 - A two-node cluster needs a strong arbiter. With a weak one, haven behaves as with *guard = cluster*.
 - A reservation covers a whole disk, so the group needs a disk of its own. Several file systems of the group can be on its logical volumes;
@@ -149,7 +138,6 @@ confirmation that the other node is off. Fibre Channel, SAS and iSCSI arrays can
 - A multipath device is reserved over all its paths, including paths that appear later.
 - All of the group's data must be on such file systems. Otherwise a failover still waits for the confirmation.
 - A node that loses its reservation stops the group immediately.
-- The reservation also blocks writes from a machine on which someone has mounted the disk manually.
 - If the group stops while an unresponsive node might have the disk mounted, the disk stays reserved until that node has rejoined, is
   confirmed to be off, or the group starts again.
 - Change *guard* only while the group is stopped, and all nodes run a release that supports the new value.
@@ -163,7 +151,7 @@ if no other machine has written there for 1.5 seconds. This also works between t
 
 Use the disk heartbeat for disks without SCSI reservations, and for file systems without multiple mount protection, such as xfs. It does not
 stop a failed node from writing, so a failover still waits as with *guard = cluster*. If the heartbeat cannot be written, the file system
-stays mounted, and an event reports it as degraded.
+stays mounted, and haven reports the fault.
 
 ## Multiple mount protection in ext4
 

@@ -105,7 +105,7 @@ The following directives send notifications, run programs or control the daemon:
 	_ADDRESS:PORT_ and the protocol.
 
 *monitorfile*
-	File that records health check results. A line is appended when a result changes, and occasionally while the result stays the same.
+	File that records health check results.
 
 *supervised*
 	Keeps the daemon in the foreground. The daemon then logs to standard output and writes no PID file.
@@ -123,16 +123,6 @@ _/run/ldirectord.NAME.pid_
 
 _/run/haven-ldirectord/_
 	Health check results, saved for a restarted daemon.
-
-# EXAMPLES
-
-Start the daemon for _/etc/ha.d/conf/www_, then show its state and the kernel's table:
-
-```
-haven-ldirectord www start
-haven-ldirectord www status
-ipvsadm -Sn
-```
 
 # SEE ALSO
 

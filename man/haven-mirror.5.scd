@@ -4,21 +4,10 @@ haven-mirror(5)
 
 haven-mirror - replication of directories to every node of a group
 
-# SYNOPSIS
-
-```
-group web {
-	nodes = {alpha, beta}
-	mirror /srv/www { }
-	service nginx { }
-	address 10.0.0.111/24 { }
-}
-```
-
 # DESCRIPTION
 
-A *mirror* section replicates a directory asynchronously. Applications write on the primary, the node that runs the group, and not even
-_fsync_(2) waits for a replica. When the primary fails, a replica takes over with its copy. No shared disk or fencing is required.
+A *mirror* section replicates a directory asynchronously from the group's owner, the primary. Not even _fsync_(2) waits for a replica. No
+shared disk or fencing is required. _mirror.md_ is the guide.
 
 Each file is replaced atomically on a replica, except as described under *TRANSFER*. Permissions, owners, timestamps, links, ACLs and user
 extended attributes are replicated with the file. Changes that span several files are not atomic, so a mirror cannot replicate a database
@@ -92,8 +81,7 @@ A *mirror* _DIRECTORY_ section replicates that directory tree, which must exist 
 	With SELinux, set *replicate*, or a replica's files get the label of its work area. Default: report.
 
 *start-wait* = _TIME_
-	With *arbiter ping* or *arbiter none*, the time for which a former primary that boots alone waits for the other nodes before it starts
-	with its own files. Range: 0s to 1h. Default: 45s.
+	With a weak arbiter, how long a former primary that boots alone waits for the other nodes. Range: 0s to 1h. Default: 45s.
 
 *start-timeout* = _TIME_
 	Time allowed for a node to become the primary; see also *SWITCHOVER*. Range: 1s to 1h. Default: 30s.
@@ -142,9 +130,8 @@ it is not running. *haven status* reports offline replicas, and files that are b
 Before a node stops using the volume, as in standby or at shutdown, it waits until the other replicas are online and healed. The wait is
 limited to two thirds of *stop-timeout*, after which *haven events* names the replicas that were not ready.
 
-To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *systemctl enable --now havend*, but
-not *haven init*. The node is refilled automatically if its *brick* is empty and a majority of the other nodes still list it in the
-volume. Otherwise, *haven events* on that node explains what to do.
+Replace a node as _operations.md_ describes, with the same address. The node is refilled automatically if its *brick* is empty and a
+majority of the other nodes still list it in the volume. Otherwise, *haven events* on that node explains what to do.
 
 If you replaced only the disk of a *brick*, haven cannot know whether the right disk is mounted. Mount it, and run these commands with that
 node's address:
@@ -180,8 +167,7 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	Range: 1s to 24h. Default: 30s.
 
 *monitor-timeout* = _TIME_
-	Timeout for one health check. haven treats the volume as failed after two consecutive checks that time out or give no clear
-	result. Range: 1s to 1h. Default: 2m.
+	As for *filesystem* in *haven-filesystem*(5). Range: 1s to 1h. Default: 2m.
 
 *start-timeout* = _TIME_
 	Time allowed for the volume to start. Range: 1s to 1h. Default: 5m.
@@ -238,7 +224,7 @@ name that is not printable UTF-8, *path* has a printable form and *path_hex* the
 	(*discarded*).
 
 *haven mirror verify* [_PATH_...] [*--repair*] [*--json*]
-	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION*.
+	Compares the files of all nodes by checksum. See *VERIFICATION*.
 
 # SWITCHOVER
 
@@ -296,10 +282,10 @@ link waits.
 
 New files pass a file of 1 MiB or more whose transfer takes longer than about 0.1 s. Deletions and changes to existing files wait for it, so
 a failover during a compaction such as *git gc* finds the old data. A change that waits counts as lag. A deletion does not, and a failover
-undoes it. A replica whose disk is full applies deletions at once.
+undoes it. A replica whose disk is full applies deletions at once. Rule M15 in _internals/mirror-rules.md_ has the details.
 
-While a large new file is still being written, a change waits only for the next write to that file. If a program refers to an unfinished
-file, or to a large file from a new one, the reference can arrive first; run *haven mirror wait* in between to prevent that.
+If a program refers to an unfinished file, or to a large file from a new one, the reference can arrive first; run *haven mirror wait* in
+between to prevent that.
 
 Up to eight large files do not count as lag if the replica has less than a quarter of their size. Neither does a new file whose size was set
 in advance, while it is being filled at 100 kB/s or more. A failover takes place without these files, and its event names them; a switchover
@@ -319,27 +305,18 @@ A program that was started on a replica might still see the read-only mount afte
 in *ReadWritePaths=* or *BindPaths=*, haven restores its access with *systemctl bind* (systemd 248), unless that would hide another mount or
 override *NoExecPaths=*.
 
-*haven health* reports any other program on the primary that still sees the directory as read-only, or has lost its working directory there.
-Restart the program, and preferably make it a resource of the group. If it must run on all nodes, list the parent directory in
-*ReadWritePaths=*, or bind-mount the parent with _rslave_.
+Any other such program raises *mirror-program-read-only*. Restart it, and preferably make it a resource of the group. If it must run on all
+nodes, list the parent directory in *ReadWritePaths=*, or bind-mount the parent with _rslave_.
 
 # EXCLUDED PATHS
 
-The patterns of the *exclude* setting follow the rules of *gitignore*(5). Write each pattern in double quotes. *haven check* warns of a
-malformed pattern, and of one that begins with the path of the mirror.
+The patterns of the *exclude* setting follow the rules of *gitignore*(5), with the mirrored directory as the top level. Write each pattern
+in double quotes. *haven check* warns of a malformed pattern, and of one that begins with the path of the mirror.
 
 ```
 exclude = {"\*.log", "!audit.log"}
 exclude = "/cache/\*"
 ```
-
-- A pattern with a slash at the beginning or in the middle is relative to the mirrored directory. Any other pattern matches a name at
-  any depth.
-- A pattern that ends with a slash matches only directories.
-- An asterisk, a question mark and a set such as [a-z] match within one path component. Two asterisks between slashes match any number of
-  directories.
-- A leading exclamation mark includes a path that an earlier pattern excluded, unless a directory above the path is excluded. The last
-  matching pattern decides.
 
 An excluded directory is not created on the replicas, so exclude only the contents of one that an application needs.
 
@@ -394,12 +371,11 @@ files that you need from there, and remove the subdirectory.
 # VERIFICATION
 
 Every node and receiver records each file's checksum in its manifest. A background scrub, which resumes after a restart, compares the files
-with these checksums and repairs mismatches. Files that are being written are skipped.
+with these checksums and repairs mismatches. Files that are being written have no checksum yet, and are skipped.
 
 *haven mirror verify* runs the same check at full speed on one node after another, but not on receivers, and repairs only with *--repair*.
-The exit status is 0 only if every node was verified, no difference remains, and no node skips files at or below _PATH_ (see *LIMITS*).
-A file that cannot be opened or read is listed with the state *unverified*, and makes the command fail. A file that is being written has no
-checksum yet, and is only counted as skipped.
+The exit status is 0 only if every node was verified, no difference remains, and no node skips files at or below _PATH_ (see *LIMITS*). A
+file that cannot be opened or read is listed with the state *unverified*, and makes the command fail.
 
 With *--json*, each object has the members *node* and *type*. An object of type *file* also has *path*, *state*,
 *reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*, *compared*
@@ -430,11 +406,9 @@ replicates the content; after a change of mode or owner, the replicas then quara
 They also do so if a file that is known to be damaged is changed or deleted, or if the existing part of an open log of 1 MiB or more
 changes, which is checked every five minutes. Replication then waits for a full scan.
 
-A repair is undone if a program opens the file for writing at that moment. In rare cases, the program's write ends up in the quarantined
-version.
+In rare cases, a write at the moment of a repair ends up in the quarantined version.
 
-A damaged manifest is rebuilt from the files, without a failover or a new copy. After the primary has done so, the replicas quarantine their
-differing files. Files that were found damaged remain marked as damaged.
+A damaged manifest is rebuilt from the files, without a failover or a new copy; see rule M28 in _internals/mirror-rules.md_.
 
 # MANUAL RECOVERY
 
@@ -454,10 +428,6 @@ deleted files are lost.
 Unless the mirrored directory is a mount point, you can rename another directory to its path. Create that directory with *cp -a*, which
 preserves the mark. Files that are not in the new directory are deleted on the other nodes.
 
-## Permanent loss of the newest files
-
-If the node with the newest files will not return, run *haven files --accept-loss* _DIRECTORY_ on the node whose files the group should use.
-
 ## Starting after all nodes were down
 
 With *arbiter ping* or *arbiter none*, a node that starts alone cannot know whether another node has been the primary in the meantime. A
@@ -465,9 +435,9 @@ former primary therefore waits for *start-wait*. A former replica waits for the 
 
 If no online node has the newest files of all mirrors of the group, the nodes first fetch the missing files from each other.
 
-A power failure can destroy unsynced files on the primary that a replica has. After a reboot, the former primary therefore verifies its most
-recent changes. If some are missing, it waits for the other nodes, and the node with the newest files on disk becomes the primary; the
-others quarantine what it lacks. A former primary that starts alone might not notice the loss of files from the last second.
+A former primary that has lost unsynced files in a power failure waits for the other nodes. The node with the newest files on disk becomes
+the primary, and the others quarantine what it lacks. A former primary that starts alone might not notice the loss of files from the last
+second.
 
 ## Diverged files
 
@@ -475,8 +445,7 @@ A returning node does not give up the changes that it made as the primary if the
 present primary has not changed any file since, the group moves to the returning node. Otherwise both nodes keep their files, replication
 between them pauses, and *haven health* reports *mirror-diverged*.
 
-Run *haven files --accept-loss* _DIRECTORY_ on the node whose files you want to keep. The group continues there, and the other node
-quarantines its changes. *haven files --force* _DIRECTORY_ on the node that does not replicate gives up that node's changes.
+_mirror.md_ shows how to choose a copy. *haven files --force* _DIRECTORY_ on the node that does not replicate gives up that node's changes.
 
 ## Failed file system
 
@@ -505,8 +474,7 @@ The first three, and a skipped disk image, raise *mirror-path-skipped* until the
 make *haven mirror wait* and *haven mirror verify* fail. A replica that has a mount point, a database directory or a special file at a
 replicated path cannot take over.
 
-A file that is truncated and rewritten can be replicated while it is incomplete. To replace a file atomically, write a new file and rename
-it.
+A file that is truncated and rewritten can be replicated while it is incomplete. Write a new file and rename it instead.
 
 At most 64 extended attributes and ACLs of a file are replicated, with 32 KiB in all, and none if their names exceed 8 KiB. This is not
 reported. If a replica's file system does not support an attribute, the file is stored without it, and *haven health* reports

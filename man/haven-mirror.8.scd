@@ -12,8 +12,7 @@ haven-mirror - receive mirrored directories on a server that is not a cluster no
 
 # DESCRIPTION
 
-*haven-mirror* keeps a copy of a mirrored directory (*haven-mirror*(5)) on a receiver, a server that is not a cluster node, such as a backup
-host or a web server behind a load balancer.
+*haven-mirror* keeps a copy of a mirrored directory (*haven-mirror*(5)) on a receiver, a server that is not a cluster node.
 
 The receiver tries each node until it finds the primary, and follows a failover. The cluster never waits for a receiver, and never promotes
 it. To see the receiver's replication state, run *haven status* on a cluster node or *systemctl status haven-mirror* on the receiver.
@@ -23,11 +22,11 @@ While the service runs, the directory is read-only and changed files are quarant
 # CONFIGURATION
 
 List the server in the mirror's *receivers*, and generate its file on a node with *haven files --receiver* _NAME_. The file must be
-accessible only to its owner. Its key can only fetch files. Generate the file again after you change the cluster key.
+accessible only to its owner. Its key can only fetch files.
 
 Besides _name_, _owners_ (the addresses of the nodes), _port_ and _key_, a *mirror* section accepts *exclude*, *scrub*, *scrub-rate*,
 *keep-deleted*, *keep-deleted-size*, *on-change*, *on-change-delay*, *security-attributes*, and the cluster's *owners* under the name
-*file-owners*. After you change one of them in the cluster, generate the file again and restart the receiver.
+*file-owners*. After you change one of them or the cluster key, generate the file again and restart the receiver.
 
 You can make two kinds of changes to the generated file:
 

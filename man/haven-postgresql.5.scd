@@ -102,11 +102,10 @@ The server reads _haven_hba.conf_, which haven generates from your _pg_hba.conf_
 
 ## Errors in the configuration files
 
-If PostgreSQL cannot load a configuration file, *haven health* reports *data-config-invalid* with the file and the line. A failover still
-works, with the last valid settings, but haven does not start a stopped server.
+If PostgreSQL cannot load a configuration file (*data-config-invalid*), a failover still works, with the last valid settings, but haven does
+not start a stopped server.
 
-Each replica compares its parameters, access rules and available extensions with those of the primary, and reports differences as
-*data-settings-differ*. Parameters that belong to one node, such as addresses and file names, are not compared.
+*data-settings-differ* ignores the parameters that belong to one node, such as addresses and file names.
 
 # DATA
 

@@ -12,7 +12,7 @@ _REGEX_, and the settings that all checks accept.
 The following settings have the same meaning in every check type that accepts them.
 
 - *address* and *port* identify the server.
-- *password* is stored in the configuration as plain text, so use an account without privileges.
+- *user* is the account to log in as. Its *password* is stored in the configuration as plain text, so use an account without privileges.
 - *tls* is *none* for no encryption, *starttls* to start TLS after the greeting, or *tls* for TLS from the first byte. With *tls*, also set
   *port* to the server's TLS port.
 - *server-name* is the name to request in TLS (SNI), if *address* is not the server's TLS name.
@@ -34,7 +34,7 @@ Logs in to an FTP server. The check opens a data connection, in passive mode, on
 	Range: 1 to 65535. Default: 21.
 
 *user* = _NAME_
-	User to log in as. Default: anonymous.
+	Default: anonymous.
 
 *password* = _TEXT_
 	Default: none.
@@ -74,7 +74,7 @@ LOGIN.
 	Range: 1 to 65535. Default: 25.
 
 *user* = _NAME_
-	User to log in as. Default: no login.
+	Default: no login.
 
 *password* = _TEXT_
 	Default: none.
@@ -105,7 +105,7 @@ Checks that an IMAP server sends its greeting and responds to NOOP.
 	Range: 1 to 65535. Default: 143.
 
 *user* = _NAME_
-	User to log in as. Default: no login.
+	Default: no login.
 
 *password* = _TEXT_
 	Default: none.
@@ -137,7 +137,7 @@ offers only APOP and plain-text login, the check tries only APOP.
 	Range: 1 to 65535. Default: 110.
 
 *user* = _NAME_
-	User to log in as. Default: no login.
+	Default: no login.
 
 *password* = _TEXT_
 	Default: none.
@@ -201,7 +201,7 @@ missing.
 	Range: 1 to 65535. Default: 6379.
 
 *user* = _NAME_
-	User to log in as. Default: none; *password* alone logs in as the default user.
+	Default: none; *password* alone logs in as the default user.
 
 *password* = _TEXT_
 	Default: none.
@@ -219,10 +219,10 @@ missing.
 	Default: the system's certificates.
 
 *certificate* = _PATH_
-	Client certificate file, for a server that requires one. Default: none.
+	As in *check http*. Default: none.
 
 *key* = _PATH_
-	File with the private key of *certificate*, without a passphrase. Default: the key is read from the certificate file.
+	As in *check http*. Default: the key is read from the certificate file.
 
 ## check postgresql
 
@@ -236,7 +236,7 @@ starting or has no free connection slot, the check fails with the reason *mismat
 	Range: 1 to 65535. Default: 5432.
 
 *user* = _NAME_
-	User to log in as. Default: haven.
+	Default: haven.
 
 *password* = _TEXT_
 	Default: none.
@@ -245,10 +245,10 @@ starting or has no free connection slot, the check fails with the reason *mismat
 	File whose first line is the password. Default: none.
 
 *database* = _NAME_
-	Database to connect to. Default: postgres.
+	Default: postgres.
 
 *tls* = *none*|*starttls*
-	Whether the connection is encrypted with TLS. Default: none.
+	Default: none.
 
 *verify* = yes|no
 	Requires *tls = starttls*. Default: no.
@@ -258,7 +258,7 @@ starting or has no free connection slot, the check fails with the reason *mismat
 	/etc/ssl/certs/ca-certificates.crt. Default: none.
 
 *query* = _SQL_
-	Query to run. Default: SELECT 1.
+	Default: SELECT 1.
 
 *expect* = _REGEX_
 	Expression that the first column of the first result row must match. Default: any result is accepted.
@@ -274,7 +274,7 @@ Logs in to a MariaDB or MySQL server and runs a query. A lack of connection slot
 	Range: 1 to 65535. Default: 3306.
 
 *user* = _NAME_
-	User to log in as. Default: haven.
+	Default: haven.
 
 *password* = _TEXT_
 	Default: none.
@@ -283,10 +283,10 @@ Logs in to a MariaDB or MySQL server and runs a query. A lack of connection slot
 	File whose first line is the password. Default: none.
 
 *database* = _NAME_
-	Database to connect to. Default: none.
+	Default: none.
 
 *tls* = *none*|*starttls*
-	Whether the connection is encrypted with TLS. Default: none.
+	Default: none.
 
 *verify* = yes|no
 	Requires *tls = starttls*. Default: no.
@@ -295,7 +295,7 @@ Logs in to a MariaDB or MySQL server and runs a query. A lack of connection slot
 	Default: the system's certificates.
 
 *query* = _SQL_
-	Query to run. Default: SELECT 1.
+	Default: SELECT 1.
 
 *expect* = _REGEX_
 	Expression that the first column of the first result row must match. Default: any result is accepted.
@@ -312,7 +312,7 @@ and 2 s, and then every 4 s. The check ignores responses that do not belong to i
 	Range: 1 to 65535. Default: 5060.
 
 *transport* = *udp*|*tcp*
-	Transport protocol. Default: udp.
+	Default: udp.
 
 *uri* = _URI_
 	Request URI, such as sip:monitor@example.org. Default: the server itself, sip:ADDRESS:PORT.
@@ -335,7 +335,7 @@ the reason *silent*.
 	Range: 1 to 65535. Default: 1812.
 
 *user* = _NAME_
-	User to log in as. Required.
+	Required.
 
 *password* = _TEXT_
 	Default: an empty password.
@@ -349,12 +349,6 @@ Check that a mail server offers STARTTLS and that its certificate is valid for a
 
 ```
 check smtp { address = 10.0.0.25  tls = starttls  days = 14  interval = 30s  timeout = 5s }
-```
-
-Run a Redis check once from the command line:
-
-```
-haven checks --try 'redis { address = 10.0.0.7 }'
 ```
 
 # SEE ALSO

@@ -12,7 +12,7 @@ haven-run - run a command together with a group, or under a cluster-wide lock
 
 # DESCRIPTION
 
-These commands run a job on only one node at a time. _applications.md_ is the guide. For *--json*, see *haven-scripts*(7).
+These commands run a job on only one node at a time. _applications.md_ has examples. For *--json*, see *haven-scripts*(7).
 
 # COMMANDS
 
@@ -67,20 +67,6 @@ These commands run a job on only one node at a time. _applications.md_ is the gu
 	*--user* and the exit statuses are as for *haven run*. A lock that another program holds counts as a conflict.
 
 	*haven lock* is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5).
-
-# EXAMPLES
-
-Send invoices from the node that runs the group *shop*. The same line succeeds without doing anything on the other nodes:
-
-```
-haven run -E 0 --user www-data shop -- php /srv/shop/invoices.php
-```
-
-Wait up to five minutes for a lock:
-
-```
-haven lock --wait 5m schema -- ./migrate
-```
 
 # SEE ALSO
 

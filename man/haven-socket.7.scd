@@ -22,8 +22,6 @@ _locks.sock_
 _haven.sock_ and _view.sock_ each serve up to 32 clients, and answer each client's requests in order. A client that neither sends nor reads
 for 30 s is disconnected, unless it is waiting for more output, as after *watch*.
 
-To test whether a group is active on this node, *haven active* and libhaven (_haven.h_) need no socket.
-
 # REQUESTS
 
 A request has the member *command* and the members in the tables, where brackets mark optional ones. An unknown member is an error.
@@ -298,19 +296,6 @@ List each group and its node from a shell, using *socat*(1):
 
 ```
 echo '{"command": "status"}' | socat - UNIX-CONNECT:/run/haven/view.sock | jq -r '.view.groups[] | .name + " " + .node'
-```
-
-Print each event as it occurs, in Python:
-
-```
-import json, socket
-
-havend = socket.socket(socket.AF_UNIX)
-havend.connect("/run/haven/view.sock")
-havend.sendall(b'{"command": "events", "follow": true, "count": 0}\n')
-for line in havend.makefile():
-    event = json.loads(line)["event"]
-    print(event["kind"], event["subject"], event["text"])
 ```
 
 # SEE ALSO

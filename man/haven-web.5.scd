@@ -4,15 +4,6 @@ haven-web(5)
 
 haven-web - HTTP dashboard, health check endpoints and metrics of a haven cluster
 
-# SYNOPSIS
-
-```
-web {
-	address = {127.0.0.1, 10.0.0.1, 10.0.0.2}
-	trusted = 10.0.0.9
-}
-```
-
 # DESCRIPTION
 
 If *haven.conf*(5) contains a *web* section, the unprivileged process *haven-web* answers HTTP requests on every node. The dashboard is at
@@ -127,10 +118,6 @@ from the users file. An unknown token results in status *401*.
 To give one of the dashboard's commands, *POST* its JSON request (*haven-socket*(7)) to */order*. The response has status 200, and its
 member *ok* tells whether the command was accepted. A read-only account gets status *403*.
 
-```
-curl -H "Authorization: Bearer $TOKEN" -d '{"command": "move", "group": "web", "node": "beta"}' https://alpha:6943/order
-```
-
 # REVERSE PROXIES
 
 List the address of every reverse proxy in *proxies*. *All clients of an unlisted proxy on the node itself that adds no forwarding headers
@@ -153,7 +140,7 @@ The proxy must set *X-Forwarded-For* and *X-Forwarded-Proto* in every request, b
 chosen. Any other process that can connect from an address in *proxies* can set these headers too, and can thus pose as a trusted client.
 
 The dashboard uses relative URLs, so the proxy can publish it under any path prefix that ends with a slash. The proxy must remove that
-prefix from the request, and must not buffer the response of */live*. nginx turns off buffering for that response automatically.
+prefix from the request, and must not buffer the response of */live*. nginx needs no setting for that.
 
 # LOGGING
 

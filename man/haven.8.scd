@@ -11,7 +11,8 @@ haven - monitor and administer a haven high-availability cluster
 # DESCRIPTION
 
 *haven* queries and controls the cluster through the local *havend*(8), on any node. Some commands prepare a node or its configuration and
-do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ has the procedures.
+do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ has procedures and examples. A _DURATION_ is written as in
+*haven.conf*(5).
 
 # OPTIONS
 
@@ -32,8 +33,7 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 	of each heartbeat link in both directions.
 
 *health* [*--json*] [*--timeout* _DURATION_]
-	Prints a summary line and the problems of the whole cluster, as _problems.md_ describes. The command can be used as a Nagios plugin. Its
-	exit status is *0* (OK), *1* (WARNING), *2* (CRITICAL) or *3* (UNKNOWN).
+	Prints a summary line and the problems of the whole cluster, as _problems.md_ describes. The exit status is that of a Nagios plugin.
 
 	The command waits up to _DURATION_ (default: 8s) to see whether a new problem lasts.
 
@@ -79,7 +79,7 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
-	exit status is 1 if the check fails. Example: haven checks --try 'http { url = http://10.0.0.111/ }'
+	exit status is 1 if the check fails.
 
 *agents* [_AGENT_] [*--json*]
 	Lists the resource agents on this machine, or describes one agent with its parameters, timeouts and intervals. havend need not be
@@ -87,8 +87,7 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 
 *agents* *--try* _SECTION_ [*--yes*] [_FILE_]
 	Runs an agent's start, monitor and stop actions twice each, and exits with 1 if the agent misbehaves. _SECTION_ is the text of an *ocf*
-	section, or its name in _FILE_. A resource that is already running in the cluster is neither started nor stopped. Example: haven
-	agents --try 'ocf web { agent = heartbeat:nginx }'
+	section, or its name in _FILE_. A resource that is already running in the cluster is neither started nor stopped.
 
 *lvs* [*--json*]
 	Prints the tables of this node's directors (*haven-director*(5)): each real server's weight, connections and rates, or why it is not in
@@ -126,12 +125,12 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 
 *active* _GROUP_
 	Exits with 0 if the group is running on this node, 1 if it is not, 2 if there is no such group, and 3 if havend is not running. The
-	command does not contact havend, so it answers even during a restart. Example for a systemd unit: *ExecCondition=haven active shop*.
+	command does not contact havend, so it answers even during a restart.
 
 *run* [*-w*|*--wait*] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _GROUP_ *--* _COMMAND_...
 	Runs _COMMAND_ only while the group is running on this node. See *haven-run*(8).
 
-*lock* [*-w*|*--wait* _SECONDS_] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _NAME_ *--* _COMMAND_...
+*lock* [_OPTION_...] _NAME_ *--* _COMMAND_...
 	Runs _COMMAND_ while it holds the cluster-wide exclusive lock _NAME_. See *haven-run*(8).
 
 *unlock* _NAME_
@@ -142,8 +141,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 *files* [*--json*] [*--accept-loss* _DIRECTORY_|*--force* _DIRECTORY_]
 	Lists this node's quarantined files (*haven-mirror*(5)) and the LVM snapshots of diverged DRBD disks (*haven-databases*(5)).
 
-	*--accept-loss* lets the group run with this node's outdated copy of _DIRECTORY_. *--force* copies all files from the active node again,
-	after you have replaced the disk. Both also resolve diverged files.
+	*--accept-loss* lets the group run with this node's outdated copy of _DIRECTORY_. For *--force*, see *MANUAL RECOVERY* in
+	*haven-mirror*(5).
 
 *files* *--receiver* _NAME_
 	Prints the configuration file of the receiver _NAME_. See *haven-mirror*(8).
@@ -167,7 +166,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	*--accept-loss* continues a database with the data on _NODE_ when its latest writes are only on unreachable nodes. It is refused if an
 	available server has all writes. For promotable resources, see *haven-agents*(5).
 
-*switchover* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*] [*--force*]
+*switchover*
 	Another name for *move*.
 
 *database* *status*|*pause*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--force*] [*--json*]
@@ -239,7 +238,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 
 # RELOAD AND RESTART
 
-*edit* [*--confirm* _DURATION_] [*--force*] [*--replace-files*] [*-y*|*--yes*]
+*edit* [_OPTION_...]
 	Opens the configuration in an editor, and applies it. See *haven-apply*(8).
 
 *apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--no-wait*] [*--replace-files*] [_FILE_ | *--restore* _VERSION_ | *--remove-node* _NODE_ | *--list*]
@@ -291,8 +290,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	*haven-maintenance*(7). For a database server, see *haven-database*(8).
 
 	haven also restarts the resources after _RESOURCE_, the groups on this node that name _GROUP_ in *after*, and all groups that name it in
-	*restart-with*. Virtual IPs stay up. The restart does not count toward the group's *restart* limit. A failure to stop or start is
-	reported, and handled like any other. The command is refused if a resource that it would stop is in maintenance.
+	*restart-with*. Virtual IPs stay up. The restart does not count toward the group's *restart* limit. The command is refused if a resource
+	that it would stop is in maintenance. Failures are handled as usual.
 
 ## Nodes, addresses and keys
 
@@ -304,7 +303,7 @@ unchanged.
 
 *check* [*--print* [*--secrets*]] [_FILE_]
 	Validates a configuration, and the ldirectord, key and password files that you can read. _FILE_ defaults to _/etc/haven/haven.conf_, and
-	*-* means standard input. Each error has the file, the line and the correction.
+	*-* means standard input.
 
 	For a valid configuration, the command prints a summary, and warns about likely mistakes. Lines that begin with *on this machine* list
 	the addresses, interfaces, units and files that are missing here. On a node, it also pings the targets of *arbiter ping*.
@@ -334,8 +333,7 @@ unchanged.
 	Converts the keepalived configuration of each node, whose host name is _NODE_, and writes a _haven.conf_ to standard output or to the
 	new file _NEW_. A file can have at most 2048 VRRP instances. See _from-keepalived.md_.
 
-	Every import has the same output, and prints a report on standard error; see _migrating.md_. The exit status is 1 if a file could not be
-	read, or if the result, which is written nevertheless, is incomplete or less safe.
+	Every import has the same output. _migrating.md_ describes its report and exit status; the status is also 1 if a file cannot be read.
 
 *import* *heartbeat* [_DIR_] [*-o*|*--output* _NEW_]
 	Converts _ha.cf_ and _haresources_ in _DIR_ (default: _/etc/ha.d_) from Linux-HA Heartbeat. Run the command on a Heartbeat node, because
@@ -349,11 +347,10 @@ unchanged.
 	Converts the virtual services of ldirectord to the syntax of *haven-director*(5).
 
 *import* *pacemaker* _FILE_ [_COROSYNC_] [_NAME.res_...] [_sbd_] [_ha.cf_] [*-o*|*--output* _NEW_]
-	Converts Pacemaker resources, groups, clones, constraints and fence devices, with at most 2048 top-level resources. _FILE_ is the CIB,
-	as XML or in the syntax of *crm configure*. _corosync.conf_, DRBD's files and _sbd_ default to those of this machine.
+	Converts Pacemaker resources, groups, clones, constraints and fence devices, with at most 2048 top-level resources. _FILE_ is the CIB.
+	_corosync.conf_, DRBD's files and _sbd_ default to those of this machine.
 
-	A fence agent's password is not copied, and its other secrets are written only with *-o*, to a file with mode 600. See
-	_from-pacemaker.md_.
+	Passwords are not copied. Other secrets are written only with *-o*, to a file with mode 600. See _from-pacemaker.md_.
 
 # SETTING UP NODES
 
@@ -409,7 +406,7 @@ unchanged.
 	changed only after the node has joined. The command then runs *haven apply* if havend is running. If that fails, it reloads this node,
 	and prints the commands for the others.
 
-	The command cannot remove the *arbiter* section of a running cluster; see "Adding a node" in _operations.md_.
+	For a pair with an arbiter, see "Adding a node" in _operations.md_.
 
 *invite* [_NODE_ [_ADDRESS_...]] *--witness*
 	Invites the machine that the section *arbiter witness* names. With _NODE_, invites that node first. On the witness, *haven join* stores
@@ -425,7 +422,7 @@ unchanged.
 	and the transfer is encrypted and authenticated with X25519 session keys.
 
 	While the invitation is open, the unprivileged _haven-join_ listens on the node's first address, on the TCP port with the number of the
-	heartbeat port. If that port is in use, the printed command has another. Firewalls must allow the new server to reach this port.
+	heartbeat port. If that port is in use, the printed command has another.
 
 # QUORUM DISK
 
@@ -440,7 +437,7 @@ unchanged.
 
 *disk* *show* _DEVICE_ [*--json*]
 	Prints the cluster to which _DEVICE_ belongs, and the last record of each node: its type, age, sequence number, term, and version of the
-	cluster state. A *ballot* requests the disk's vote in an election, and a *renewal* keeps the vote.
+	cluster state. See _internals/protocol-arbiters.md_.
 
 *disk* *measure* _DEVICE_ [*-c*|*--config* _FILE_] [*--json*]
 	Measures the device's latency on a spare block, for 200 rounds or ten seconds, while the cluster can keep running. If the device is too
@@ -455,10 +452,6 @@ unchanged.
 
 *help* [_COMMAND_]
 	The same as *--help*.
-
-# DURATIONS
-
-A duration is written as in *haven.conf*(5), such as 500ms, 90s or 1.5h.
 
 # JSON
 
@@ -496,27 +489,6 @@ Every command accepts *--json*. *haven-socket*(7) describes the status and event
 _/usr/share/doc/haven_
 	The documentation directory, with the files that the manual pages name, such as _problems.md_. _README.md_ is its index. After
 	*make install*, the directory is _/usr/local/share/doc/haven_.
-
-# EXAMPLES
-
-Add a second node to a running one-node cluster:
-
-```
-haven invite web2 192.168.0.2
-```
-
-Accept heartbeats only from cluster nodes:
-
-```
-haven firewall | nft -f -
-```
-
-Apply a change that undoes itself, in case the change cuts off your access:
-
-```
-haven apply --confirm 60s
-haven status && haven confirm
-```
 
 # SEE ALSO
 

@@ -149,9 +149,8 @@ havend is stopped on all nodes.
 	its lease has expired. Default: try.
 
 *gate-exclude* = _LIST_
-	Interfaces that do not get the lease filter, as at most 64 names or shell patterns such as "tap\*" that do not match lo. Before Linux
-	6.6, the filter occupies the ingress qdisc, so exclude interfaces whose bandwidth another program limits. If an excluded interface has a
-	virtual IP, *haven status* reports the filter as incomplete. Default: none.
+	Interfaces that do not get the lease filter, as at most 64 names or shell patterns such as "tap\*" that do not match lo. _networks.md_
+	says when that is needed. If an excluded interface has a virtual IP, *haven status* reports the filter as incomplete. Default: none.
 
 *ungated-wait* = _TIME_
 	Additional delay before a failover, so that a hung node without the lease filter has stopped answering. The value must be 0s or at least
@@ -264,7 +263,7 @@ so that clients need not wait for a timeout.
 
 The gateway of a virtual IP is the router of a default route in *route*, or else the node's default router on that interface. After a move,
 haven repeats its gratuitous ARP or neighbor advertisement until the gateway and all *verify* hosts have replied, or any host if there are
-none. *haven status* shows the address as verified for as long as they reply.
+none. The address counts as verified for as long as they reply.
 
 All nodes of the group probe the gateway. If the active node no longer reaches it and another node does, the group moves within 30 seconds,
 or about 5 seconds after the failure timeout if the heartbeat link on that interface is down too. A standby is used again after three
@@ -275,14 +274,13 @@ The virtual IP of an IPv6 router can be link-local, such as fe80::1/64. It then 
 address.
 
 *device* = _INTERFACE_
-	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). If the name
-	differs between the nodes, use the *interfaces* setting of the nodes. Default: the interface that has an address in the same network. If
-	there is none, a /32 or /128 address uses the interface of the default route.
+	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). See also
+	*interfaces*. Default: the interface that has an address in the same network. If there is none, a /32 or /128 address uses the interface
+	of the default route.
 
 *mac* = _MAC-ADDRESS_
-	A virtual MAC address, such as 02:00:00:00:01:01, that moves with the virtual IP, so that other hosts need not update their caches.
-	haven creates a macvlan interface for it on *device*. The addresses of one group can share a MAC address, and different groups can do so
-	only on different interfaces.
+	A virtual MAC address, such as 02:00:00:00:01:01, that moves with the virtual IP; see _networks.md_. haven creates a macvlan interface
+	for it on *device*. The addresses of one group can share a MAC address, and different groups can do so only on different interfaces.
 
 	A node that cannot load the lease filter or create the interface is not eligible. For IPv4, haven sets arp_ignore to 1 and arp_announce
 	to 2 on *device*, and does not restore them. Without *announce-interval*, the address is announced every 30 seconds. The setting cannot
@@ -376,8 +374,7 @@ address.
 
 	_bgp.md_ shows how to configure the daemon. For BIRD, haven adds a route to the main table.
 
-	A node is eligible for the group only while its daemon has an established session for the address family. If the daemon cannot be
-	queried, or does not export the route within 5 seconds, the node runs the group only if no other node can.
+	The *bgp-* codes in _problems.md_ say how a fault of the daemon affects placement.
 
 *bgp-socket* = _PATH_
 	Control socket of the routing daemon, through which haven queries the sessions and announcements. Default: _/run/bird/bird.ctl_ for
@@ -389,18 +386,17 @@ address.
 	characters in total. Default: all sessions.
 
 *optional* = *yes*|*no*
-	With *yes*, a failure of the resource stops and moves nothing; see *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
+	See *OPTIONAL RESOURCES* in *haven-groups*(5). Default: no.
 
 *stopped* = *yes*|*no*
-	With *yes*, the group runs without the resource; see *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
+	See *STOPPED RESOURCES* in *haven-groups*(5). Default: no.
 
 ## anycast
 
 An *anycast* _ADDRESS_ section, in a group with *everywhere = yes*, defines an address that all nodes serve at once on their loopback
 interface. A node announces it by BGP, with the MED 100, while all health checks of the group pass there.
 
-If haven hangs or is killed, the address expires within 10 seconds. A node without a BGP session keeps running the group, and reports a
-problem.
+A node without a BGP session keeps running the group, and reports a problem.
 
 *bgp* = *bird*|*frr*
 	As in an *address* section. Required.
@@ -540,24 +536,7 @@ A configuration that exceeds one of these limits is rejected:
 
 # EXAMPLES
 
-Two web servers with two heartbeat links. The group fails over if nginx fails more than three times in five minutes, or if alpha fails, and
-returns when alpha has been healthy for a minute:
-
-```
-cluster shop { profile = auto }
-node alpha { address = {10.0.0.1, 192.168.7.1} }
-node beta  { address = {10.0.0.2, 192.168.7.2} }
-arbiter ping { target = {10.0.0.254} }
-group web {
-	nodes    = {alpha, beta}
-	failback = "after 60s"
-	address 10.0.0.111/24 { device = eth0 }  service nginx { }
-	check http { url = http://10.0.0.111/ }
-}
-alert exec { command = /usr/local/bin/page-me  on = {down, split, blocked} }
-```
-
-The documentation's directory _examples_ has more.
+See _quickstart.md_, and the documentation's directory _examples_.
 
 # FILES
 

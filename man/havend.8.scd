@@ -12,12 +12,12 @@ havend - high-availability cluster daemon
 
 # DESCRIPTION
 
-*havend* runs on every node of a cluster. _concepts.md_ explains how the nodes work together. Before its first start, a node needs the
-cluster key (*haven keygen*) and its state files (*haven init*); see *haven*(8).
+*havend* runs on every node of a cluster. Before its first start, a node needs the cluster key (*haven keygen*) and its state files (*haven
+init*); see *haven*(8).
 
-havend consists of several processes. The _supervisor_ starts the others, and stops the node's resources when the lease expires.
-*haven-core* communicates with the other nodes and manages the resources. If haven-core crashes, the supervisor restarts it before the lease
-expires, so the services are not affected.
+Its first process, the _supervisor_, starts the others, and stops the node's resources when the lease expires. *haven-core* communicates
+with the other nodes and manages the resources. If haven-core crashes, the supervisor restarts it before the lease expires, so the services
+are not affected.
 
 Helpers perform the tasks that might hang or that parse untrusted data. A helper starts only if the configuration needs it.
 
@@ -120,12 +120,7 @@ The witness saves each vote before it sends it, in one file per cluster in _/var
 vote until the leader permits it. That requires more than half of the nodes, and takes about a second. Never restore such a file from a
 backup; delete it instead.
 
-*haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
-which messages it rejected and why.
-
-# UPGRADING
-
-See _upgrading.md_, and *restart* in *haven*(8).
+*haven -s /run/haven/witness.sock status* shows each cluster's last contact, and why messages were rejected.
 
 # THE LEASE FILTER
 
@@ -150,18 +145,7 @@ consequences.
 warning for each protection that is unavailable, and *haven status* lists them in its *privileges* line.
 
 The container must be on the network of the virtual IPs: use the host's network, or a bridged or macvlan interface. Keep _/var/lib/haven_ on
-a persistent volume. This command includes the most important optional capabilities:
-
-```
-docker run -d --init --restart unless-stopped --network host \\
-    --stop-timeout 100 --tmpfs /run \\
-    --cap-add NET_ADMIN --cap-add NET_RAW \\
-    --cap-add IPC_LOCK --cap-add SYS_NICE --cap-add BPF --cap-add PERFMON \\
-    -v /etc/haven:/etc/haven -v /var/lib/haven:/var/lib/haven \\
-    IMAGE havend -f -n NODE
-```
-
-Podman needs a systemd unit to start the container at boot; _packages.md_ has a Quadlet file. Under systemd, capabilities are granted by
+a persistent volume. _packages.md_ has the commands for Docker and Podman. Under systemd, capabilities are granted by
 *CapabilityBoundingSet=* and, for a user other than root, *AmbientCapabilities=*.
 
 ## Required capabilities
@@ -212,7 +196,7 @@ havend does not start without CAP_NET_RAW. Without another of these capabilities
 :  The OOM killer may choose the supervisor.
 |  CAP_BPF with CAP_PERFMON, or CAP_SYS_ADMIN
 :  the line *VIP filter*
-:  There is no eBPF lease filter; see THE LEASE FILTER. With *gate = require*, no virtual IP starts.
+:  There is no lease filter.
 |  CAP_SYS_ADMIN
 :  pid-namespace
 :  A *process* resource has no PID namespace. If its *haven-guard* is killed, its main process ends, but children might keep running.

@@ -77,9 +77,8 @@ def test_the_firewalld_services_and_their_guide_have_the_default_ports():
 
 def test_the_documented_containers_start_after_a_reboot():
     guide = (ROOT / "docs/packages.md").read_text(encoding="utf-8")
-    for text in (guide, (ROOT / "man/havend.8.scd").read_text(encoding="utf-8")):
-        commands = [line for line in re.sub(r"\\+\n", "", text).splitlines() if re.search(r"(docker|podman) run .*havend", line)]
-        assert commands and all("--restart unless-stopped" in command and "--tmpfs /run" in command for command in commands)
+    commands = [line for line in re.sub(r"\\+\n", "", guide).splitlines() if re.search(r"(docker|podman) run .*havend", line)]
+    assert commands and all("--restart unless-stopped" in command and "--tmpfs /run" in command for command in commands)
     assert "WantedBy=multi-user.target" in guide
     assert re.search(r"AddCapability=(.*)", guide)[1].split() == re.findall(r"--cap-add (\w+)", guide)
 
