@@ -401,7 +401,9 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
         if (a->position >= c->welcome.base_version && a->unfinished == 0 && !text_has_word(names, r->node))
                 text_format(names + strlen(names), sizeof(c->server->caught_up) - strlen(names), "%s ",
                             r->node);
-        pthread_cond_broadcast(&c->server->cond);
+        /* The signal also ends the long polls of the other replicas, whose next requests would end this one's. */
+        if (c->server->draining)
+                pthread_cond_broadcast(&c->server->cond);
 }
 
 /* Sends a small file's content right after its metadata, which saves the replica a request. Nothing is sent

@@ -42,6 +42,19 @@ def cost(s, script):
     return written(s) - before
 
 
+def test_idle_replicas_do_not_keep_each_other_polling(cluster):
+    s = Site(cluster, names=("alpha", "beta", "gamma"))
+
+    def sent():
+        with open("/proc/%d/net/snmp" % s.c.machine("alpha").init_pid, encoding="ascii") as f:
+            return int(dict(zip(*(line.split() for line in f if line.startswith("Tcp:"))))["OutSegs"])
+
+    cost(s, "echo new >page")
+    before, began = sent(), time.monotonic()
+    time.sleep(3)  # the period that is measured
+    assert (sent() - before) / (time.monotonic() - began) < 50, "TCP segments per second"
+
+
 @pytest.mark.parametrize("fs", ["ext4", "xfs"])
 def test_appends_renames_and_attributes_copy_no_content(cluster, fs):
     s = Site(cluster, fs=fs)
