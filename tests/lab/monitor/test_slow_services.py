@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from lab import now, pages, wait_for
-from lab.haven import NO_DEATH
+from lab.haven import NO_DEATH, haven_program
 from lab.health import wait_cleared, wait_problem
 from lab.tools import build
 
@@ -90,6 +90,20 @@ def test_a_move_waits_for_the_end_of_a_maintenance_page(lab, cluster):
     assert count(c, HARM) == before
     pages.set_mode(control(lab), "")
     c.move_when_fit("web", "beta")
+
+
+@pytest.mark.parametrize("change", ["check file { path = /etc/passwd }", 'process helper { command = "/usr/bin/sleep 1d" }'],
+                         ids=["check", "process"])
+def test_apply_succeeds_behind_a_maintenance_page(lab, cluster, change):
+    c = cluster(service=None, timing=NO_DEATH, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    start(c)
+    pages.set_mode(control(lab), "maintenance")
+    wait_check(c["alpha"], " down ", "Retry-After")
+    c.configure("alpha", c.text.replace("process shop", change + "\n process shop"))
+    c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", "-c", c.config_path("alpha"), timeout=40)
+    assert count(c, {"group-broken", "group-failed"}) == 0
+    pages.set_mode(control(lab), "error")
+    wait_for(lambda: count(c, {"group-broken", "group-failed"}), 30, "the end of the excuse is noticed")
 
 
 def test_report_only_check_neither_restarts_nor_prevents_a_move(lab, cluster):

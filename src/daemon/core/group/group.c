@@ -538,11 +538,38 @@ static void discard_inherited_check_results(struct core *core, int group)
         core->started[group].adopted = false;
 }
 
+/* Converts a set of checks from their positions in `old` to those in `fresh`. */
+static uint8_t renumber_checks(uint8_t set, const struct config_group *old, const struct config_group *fresh)
+{
+        uint8_t result = 0;
+
+        for (size_t i = 0; i < old->check_count; i++)
+                for (size_t k = 0; set & 1U << i && k < fresh->check_count; k++)
+                        if (fresh->check[k].id == old->check[i].id)
+                                result |= (uint8_t)(1U << k);
+        return result;
+}
+
+static void renumber_check_history(struct group_runtime *r, const struct config_group *old,
+                                   const struct config_group *fresh)
+{
+        uint8_t tolerated = renumber_checks(r->tolerated_checks, old, fresh);
+
+        r->down_checks = renumber_checks(r->down_checks, old, fresh);
+        r->excused_checks = renumber_checks(r->excused_checks, old, fresh);
+        r->passed_on_node = renumber_checks(r->passed_on_node, old, fresh);
+        if (tolerated) /* Otherwise core_checks_update_tolerated() ends the obstacle. */
+                r->tolerated_checks = tolerated;
+}
+
 void core_checks_reload(struct core *core, const struct config *old)
 {
         int group;
 
         for (size_t g = 0; g < core->config->group_count; g++) {
+                int was = core_group_index(old, core->config->group[g].id);
+                if (was >= 0)
+                        renumber_check_history(&core->started[g], &old->group[was], &core->config->group[g]);
                 core->started[g].verification.has_failed &= core->started[g].tolerated_checks != 0;
                 core->started[g].restarted &= core->started[g].tolerated_checks != 0;
         }

@@ -79,6 +79,16 @@ static bool has_survived(const struct config_group *g, instant up_since, instant
         return true;
 }
 
+static bool gets_maintenance_page(const struct core *core, const struct config_check *check)
+{
+        char unused[REASON_TEXT_SIZE];
+        struct check_result result;
+
+        return checker_get_result(core->checker, check->id, &result, unused) &&
+               result.condition == CONDITION_MAINTENANCE;
+}
+
+/* A service that shows its maintenance page has come up, unless the former node of a switchover showed none. */
 static bool have_checks_passed(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -86,7 +96,8 @@ static bool have_checks_passed(struct core *core, int group)
 
         for (size_t i = 0; core->checker && i < g->check_count; i++)
                 if (gives_prompt_result(&g->check[i]) && !g->check[i].everywhere &&
-                    !g->check[i].report_only && !(r->passed_checks & 1U << i))
+                    !g->check[i].report_only && !(r->passed_checks & 1U << i) &&
+                    (r->verification.is_trial || !gets_maintenance_page(core, &g->check[i])))
                         return false;
         return !r->verification.has_failed ||
                core_get_group_check_result(core, g->name) != ENGINE_CHECKS_FAIL;
@@ -124,13 +135,9 @@ static enum verification verify_running_group(struct core *core, int group, inst
 /* The application is probably being updated, and the target of a switchover would show the same page. */
 static bool shows_maintenance_page(const struct core *core, const struct config_group *g)
 {
-        char unused[REASON_TEXT_SIZE];
-        struct check_result result;
-
         for (size_t i = 0; core->checker && i < g->check_count; i++)
                 if (!g->check[i].everywhere && !g->check[i].report_only &&
-                    checker_get_result(core->checker, g->check[i].id, &result, unused) &&
-                    result.condition == CONDITION_MAINTENANCE)
+                    gets_maintenance_page(core, &g->check[i]))
                         return true;
         return false;
 }
