@@ -100,7 +100,7 @@ def test_apply_succeeds_behind_a_maintenance_page(lab, cluster, change):
     pages.set_mode(control(lab), "maintenance")
     wait_check(c["alpha"], " down ", "Retry-After")
     c.configure("alpha", c.text.replace("process shop", change + "\n process shop"))
-    c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", "-c", c.config_path("alpha"), timeout=40)
+    c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", c.config_path("alpha"), timeout=40)
     assert count(c, {"group-broken", "group-failed"}) == 0
     pages.set_mode(control(lab), "error")
     wait_for(lambda: count(c, {"group-broken", "group-failed"}), 30, "the end of the excuse is noticed")
