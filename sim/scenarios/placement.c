@@ -117,6 +117,18 @@ static void test_room_is_made_for_waiting_group(struct scenario_context *s)
         expect_exchange(s, node);
 }
 
+static void test_room_is_made_for_retry(struct scenario_context *s)
+{
+        for (uint8_t i = 0; i < 2; i++)
+                world_set_service_faults(s->w, i, (struct service_faults){.broken_groups = 1});
+        world_fail_group(s->w, world_group_holder(s->w, 0), 0);
+        scenario_run_for(s, span_s(20));
+        uint8_t idle = !world_group_holder(s->w, 2);
+        world_set_prerequisite_missing(s->w, idle, 0, true);
+        world_set_service_faults(s->w, !idle, (struct service_faults){0});
+        expect_exchange(s, idle);
+}
+
 /* --- group2 runs everywhere, or its configuration changes --- */
 
 static void expect_group2_running_on(struct scenario_context *s, bool first, bool second, bool third)
@@ -448,6 +460,10 @@ const struct scenario scenarios_placement[] = {
          "two groups that are kept apart exchange their nodes if one node is not ready for its group",
          {.nodes = 2, .groups = 3, .replicated = 1, .constraints = CONSTRAINT_APART},
          test_room_is_made_for_waiting_group},
+        {"room-is-made-for-retry",
+         "a group that has failed on both nodes gets the occupied one if the idle one is not ready for it",
+         {.nodes = 2, .groups = 3, .constraints = CONSTRAINT_APART, .failures_persist = true},
+         test_room_is_made_for_retry},
         {"everywhere-runs-without-quorum",
          "an 'everywhere' group runs without a quorum, and obeys standby and stop commands",
          {.nodes = 3, .groups = 3, .everywhere = true},

@@ -242,7 +242,7 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
                 const struct assignment *a = document_find_group_hinted(q->document, group->id, g);
-                q->stable[g] = q->degraded[g] = q->out_of_service[g] = 0;
+                q->stable[g] = q->degraded[g] = q->out_of_service[g] = q->cannot_retry[g] = 0;
                 q->provider_holder[g] = settled_provider_holder(c, g, a);
                 q->retried |= (uint64_t)(a && a->failed && retry_is_enabled(c, g)) << g;
                 q->briefly_unready |= (uint64_t)(a && is_briefly_unready(c, g, a->owner)) << g;
@@ -252,6 +252,9 @@ void placement_build_query(const struct cluster *c, struct placement_query *ret_
                                 (uint8_t)(node[i] == ELIGIBILITY_OK ? eligibility_for_group(c, g, a, i)
                                                                     : node[i]);
                         add_node_conditions(c, g, i, q);
+                        if (q->eligibility[g][i] == ELIGIBILITY_FAILED &&
+                            ((a && a->repair) || !eligibility_is_usable(present_eligibility(c, g, a, i))))
+                                q->cannot_retry[g] |= 1ULL << i;
                         if (group->with && q->eligibility[g][i] == ELIGIBILITY_NOT_READY)
                                 q->unready |= (uint64_t)retry_is_enabled(c, g) << g;
                         q->partial[g][i] = q->eligibility[g][i] == ELIGIBILITY_PARTIAL

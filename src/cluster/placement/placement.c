@@ -553,6 +553,7 @@ static bool has_room_for_retry(const struct placement_context *ctx, const struct
 {
         for (uint8_t i = 0; i < ctx->q->settings->node_count; i++)
                 if (placement_eligibility_for_groups(ctx->q, u->groups, i) == ELIGIBILITY_FAILED &&
+                    !(nodes_of_any_group(ctx->q->cannot_retry, u->groups) & BIT(i)) &&
                     fits_without_displacing(ctx, u, i))
                         return true;
         return false;

@@ -80,6 +80,8 @@ struct placement_query {
         uint64_t provider_holder[CLUSTER_GROUPS_MAX];
         /* per group; bit i: node i reports this condition, whether or not it has a failure record */
         uint64_t degraded[CLUSTER_GROUPS_MAX], out_of_service[CLUSTER_GROUPS_MAX];
+        /* per group; bit i: node i has a failure record, and could not run the group without it either */
+        uint64_t cannot_retry[CLUSTER_GROUPS_MAX];
         uint64_t retried; /* the groups that have a failure record and allow retries */
         uint64_t unready; /* the linked groups that allow retries, and for which some node is not ready */
         uint64_t briefly_unready; /* the groups whose owner is not ready, but may be about to recover */
