@@ -62,6 +62,7 @@ if kind in ("cached", "locked"):
         fcntl.flock(journal, fcntl.LOCK_EX | fcntl.LOCK_NB)
     numbers = os.read(journal, 1 << 24).decode().split()
 listener = socket.create_server(("::", int(port)), family=socket.AF_INET6, dualstack_ipv6=True)
+listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_DEFER_ACCEPT, 10)  # On a busy computer, a client sends its request late.
 if "NOTIFY_SOCKET" in os.environ:
     socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b"READY=1", os.environ["NOTIFY_SOCKET"].replace("@", "\0", 1))
 while True:
