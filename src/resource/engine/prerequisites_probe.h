@@ -1,4 +1,4 @@
-/* The part of the prerequisite check that can block. Only prerequisites.c uses it, from a worker thread. */
+/* The part of the prerequisite check that can block. haven-core runs it in a worker thread. */
 #pragma once
 
 #include "base/problem/problem.h"
