@@ -178,9 +178,8 @@ def peak(shop):
                     % (PEAK_SECONDS, visitors.ADDRESS))
 
 
-@event("reboot-witness", routine=False, harmless=True)
+@event("reboot-witness", harmless=True)
 def reboot_witness(shop):
-    """The nodes cannot tell this from a failure of the witness."""
     reboot([shop.server["witness"]] if shop.haven else [])
 
 

@@ -6,11 +6,12 @@ import struct
 import pytest
 
 from lab import SerialCable, now, wait_for
-from lab.haven import STEADY, group_text
+from lab.haven import STEADY, group_text, haven_program, run
 from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT, start_echo
 from lab.tools import tool
 from lab.watched import CHECK, WEB, checks, leader, lines, quiet_for
+from lab.witness import Witness
 
 pytestmark = pytest.mark.memory
 # Longer than a recovery takes to be confirmed and gathered, so that a further mail would have arrived.
@@ -138,6 +139,36 @@ def test_routine_work_sends_no_mail_until_a_node_stays_away(lab, cluster, post):
     post.wait(1, "the mail about the node that stays away", 2 * DETECTION)
     quiet_for(AFTERMATH)
     assert len(subjects(post)) == 1 and subjects(post)[0].startswith("[lab] alpha is offline; web ")
+
+
+def test_witness_is_reported_only_if_it_stays_away(lab, cluster, post):
+    witness, clock = Witness(lab), os.path.join(lab.directory, "wallclock")
+    c = cluster(arbiter=witness.arbiter(), timing=STEADY, extra=mail_alert(post))
+    with open(clock, "wb") as f:
+        f.write(struct.pack("=q", 0))
+    for node in c.nodes.values():
+        node.wrap = ["env", "LD_PRELOAD=" + tool("wallclock.so"), "LAB_WALLCLOCK=" + clock]
+    run(haven_program(), "keygen", c.key_path)
+    witness.serve("lab", c.key_path)
+    witness.start()
+    start(c)
+
+    def shut_down():
+        witness.kill()
+        wait_problem(c, "arbiter-unreachable")
+        quiet_for(2 * AFTERMATH)
+        assert subjects(post) == []
+
+    shut_down()
+    witness.start()
+    wait_healthy(c)
+    quiet_for(AFTERMATH)
+    shut_down()
+    with open(clock, "r+b") as f:
+        f.write(struct.pack("=q", 300))
+    post.wait(1, "the mail about the witness that stays away", 2 * DETECTION)
+    quiet_for(AFTERMATH)
+    assert len(subjects(post)) == 1 and "witness" in subjects(post)[0]
 
 
 def test_farm_sends_no_mail_for_a_planned_reboot_and_two_for_a_power_cut(servers, post):

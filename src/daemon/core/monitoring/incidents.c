@@ -21,6 +21,7 @@
 #define CONSEQUENCE_AFTER  span_s(120)
 #define CONSEQUENCE_GRACE  span_s(40)  /* How long a consequence may outlast its cause unannounced. */
 #define PLANNED_WORK_MAX   span_s(600) /* How long a node may be offline or have a problem by plan. */
+#define WITNESS_REBOOT_MAX span_s(300) /* The nodes cannot tell its reboot from a failure. */
 #define FLAP_WINDOW        span_s(300) /* A second failure within this time is flapping. */
 #define LASTING_FAILURE    span_s(60)  /* A flapping object that stays down this long is reported again. */
 #define CLOCK_SLACK        span_s(2)   /* Problems are noticed later than the moves that they cause. */
@@ -401,7 +402,7 @@ static bool has_shut_down(const struct core *core, int node)
                reason.code == CODE_NODE_LEFT;
 }
 
-/* Returns whether an operator's standby, detach, shutdown or maintenance explains the problem. */
+/* Returns whether an operator's standby, detach, shutdown, reboot or maintenance explains the problem. */
 static bool is_planned(const struct core *core, const struct problem *p)
 {
         const struct member *member = cluster_document(core->cluster)->member;
@@ -409,6 +410,10 @@ static bool is_planned(const struct core *core, const struct problem *p)
         const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
 
         if (a && a->maintenance.on && !a->maintenance.resource)
+                return true;
+        if (core->witness && strcmp(p->code, "arbiter-unreachable") == 0 &&
+            cluster_has_lease(core->cluster, instant_now()) &&
+            wall_now().us - p->since_us < WITNESS_REBOOT_MAX.us)
                 return true;
         for (size_t k = 0; k < core->config->node_count; k++)
                 if (member[k].standby && strcmp(p->code, "no-failover") == 0)
