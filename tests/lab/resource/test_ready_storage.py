@@ -12,6 +12,7 @@ from lab import wait_for
 from lab.health import problems, wait_healthy, wait_problem
 from lab.switch import Switch
 from lab.tools import built, run
+from lab.watched import quiet_for
 
 from mirror_site import WWW, Site
 from test_copies import DATA, HOME, Copies
@@ -267,6 +268,16 @@ def test_a_replica_that_lacks_only_a_busy_file_allows_a_switchover(lab, cluster)
     assert s.group("alpha")["survives"] is False
     s.c.haven("move", "site", "beta")
     s.c.wait_group("site", "beta", timeout=60)
+
+
+def test_a_mirror_that_waits_for_its_first_start_has_not_stalled(servers):
+    c = servers(units={"slow": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/bin/sleep 50\n"}, var="64M",
+                groups=["group site { nodes = {alpha, beta}  service slow { }  mirror /var/www { } }"])
+    c.start(wait=False)
+    wait_for(lambda: any("activating" in node.sh("systemctl is-active slow", check=False).stdout for node in c.nodes.values()), 60,
+             "the group is starting")
+    quiet_for(15)
+    assert "mirror-replication-stalled" not in str([node.status() for node in c.running()])
 
 
 def test_a_mirror_within_its_loss_limit_warns_of_a_busy_file(cluster):

@@ -114,7 +114,7 @@ static void raise_divergence(const struct mirror_resource *m, const struct probl
 /* Raises the problems of a replica. A replica that is ineligible for a failover is always reported. A replica
  * whose lag is still within the setting `loss` is reported only if replication has stalled, because a file
  * cannot be fetched or the connection is down. Lag that is merely due to the amount of data is not a
- * problem. */
+ * problem. A node without a copy is eligible only until the first primary has started. */
 static void raise_replica_problems(const struct mirror_resource *m, const struct problem_sink *to)
 {
         const struct mirror_status *s = &m->status;
@@ -128,7 +128,7 @@ static void raise_replica_problems(const struct mirror_resource *m, const struct
         else if (m->ineligible_reason[0] || m->switchover_only)
                 problem_raise(to, &problem_mirror_replica_ineligible, "%s",
                               m->ineligible_reason[0] ? m->ineligible_reason : m->text);
-        else if (!mirror_has_remote_primary(m) ||
+        else if (!mirror_has_remote_primary(m) || s->mark != MIRROR_TREE_REPLICATED ||
                  !instant_reached(to->now,
                                   instant_add(m->placement.up_to_date_at, REPLICATION_STALLED_AFTER)))
                 return;
