@@ -265,3 +265,26 @@ def test_what_a_process_prints_is_its_own_in_the_journal(servers):
     assert (entry["MESSAGE"], entry["PRIORITY"]) == ("<0>group-failed web: data lost", "6")
     assert entries("SYSLOG_IDENTIFIER=havend"), "haven's own words are there, too"
     assert not entries("PRIORITY=0", "_TRANSPORT=stdout")  # the kernel's log is in the journal, too
+
+
+# As Debian's postfix.service and postfix@-.service.
+MAIL = {"mail": "[Unit]\nWants=mail@-.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n"
+                "[Install]\nWantedBy=multi-user.target\n",
+        "mail@": "[Unit]\nPartOf=mail.service\n" + SLEEP}
+
+
+def test_check_advises_disabling_a_unit_that_only_starts_its_parts(servers):
+    c = servers(units=MAIL, groups=group(["mail@-"]), prepare="systemctl enable mail")
+    c.start()
+    assert "run: systemctl disable --now mail.service" in c["alpha"].haven("check").stderr
+
+
+def test_a_unit_that_a_package_leaves_stopped_fails_only_if_it_cannot_start(servers):
+    c = servers(units=MAIL, groups=group(["mail@-"]), prepare="install -D /bin/sh /usr/local/bin/dpkg")
+    c.start()
+    c.wait_group("web", "alpha")
+    c["alpha"].sh("dpkg -c 'systemctl stop mail mail@-; sleep 3; true'")
+    wait_for(lambda: told(c["alpha"], "was restarted") or told(c["alpha"], "group-broken"), 60, "the unit runs again")
+    assert not told(c["alpha"], "group-broken") and active(c["alpha"], "mail@-") == "active"
+    c["alpha"].sh("dpkg -c 'systemctl mask --now mail@-; sleep 3; true'")
+    c.wait_group("web", "beta", timeout=60)

@@ -808,6 +808,13 @@ static bool on_unstable_period_end(struct service_resource *s)
                         r->config.service.unit, s->frozen_externally ? "briefly frozen" : "restarted", time);
                 return true;
         }
+        if (s->awaits_package) {
+                /* The package might have tried to start only a disabled unit of which this one is a part. */
+                set_awaits_package(s, false);
+                send_unit_command(s, SYSTEMD_START);
+                resource_set_timeout(r, PACKAGE_MANAGER_PAUSE_MAX);
+                return true;
+        }
         text_copy(why, sizeof(why), r->text);
         if (s->stopped_externally)
                 resource_report_phrase(r, RESOURCE_EV_FAILED, "is down: %s", why);

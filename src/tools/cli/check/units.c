@@ -25,7 +25,7 @@ static void show_units(char *names, char output[static OUTPUT_SIZE])
 {
         char *argv[NAMES_MAX + 1] = {
                 "/usr/bin/env", "systemctl", "show",
-                "--property=Id,UnitFileState,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ExecStart",
+                "--property=Id,UnitFileState,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ConsistsOf,ExecStart",
                 "--"};
         struct child_run run = {.argv = argv,
                                 .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", NULL},
@@ -75,6 +75,9 @@ static void examine_unit(struct search *s, const char *properties, enum relation
         const struct config_resource *r = s->resource;
         bool enabled = strcmp(cli_get_unit_property(properties, "UnitFileState"), "enabled") == 0;
         bool active = strcmp(cli_get_unit_property(properties, "ActiveState"), "active") == 0;
+        /* A unit such as postfix.service exists only to start its parts. */
+        bool is_whole = r->kind == RESOURCE_SERVICE &&
+                        text_has_word(cli_get_unit_property(properties, "ConsistsOf"), r->service.unit);
         const char *unit = cli_get_unit_property(properties, "Id"),
                    *type = config_resource_type_name(r->kind);
         bool competes = enabled || (relation == TRIGGER && active);
@@ -85,7 +88,7 @@ static void examine_unit(struct search *s, const char *properties, enum relation
         if (!competes || text_has_word(s->reported, unit) || strstr(unit, ".target"))
                 return;
         append_word(s->reported, unit);
-        if (relation == DEPENDENT)
+        if (relation == DEPENDENT && !is_whole)
                 fprintf(stderr,
                         "on this machine: %s %s: %s has a dependency that would start this resource outside haven; remove it with 'systemctl edit --full %s'%s\n",
                         type, r->name, unit, unit,
