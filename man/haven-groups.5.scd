@@ -211,6 +211,9 @@ For the paths in *same*, haven compares contents, modes, the names of owners, an
 Files named _.\*.lock_, _.\*.swp_, _.\*.swo_ or _\*.dpkg-\*_ are ignored. Times, hard links and extended attributes are neither compared
 nor copied.
 
+*haven copy* lists and copies backup files, such as _\*~_, _\*.bak_, _\*.old_, _\*.orig_ and _\*.rpmnew_. Health reports them only if a
+service's configuration includes them, as nginx's _sites-enabled/\*_ does.
+
 A path cannot overlap a mirror, a database, or files that belong to one machine: its name, SSH host keys, network and disk configuration,
 accounts, and haven's own files. It can hold 16 MiB in 10,000 entries, but no special files, mount points or access control lists. The
 directories above it must not be symbolic links.

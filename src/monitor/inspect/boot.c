@@ -98,7 +98,7 @@ static void check_configuration(struct inspection *in, const json_t *boot, const
 
 static void check_enabled(struct inspection *in, const json_t *boot, const char *object)
 {
-        const char *state = runs_as_unit(boot) ? unit_file_state("havend.service") : "";
+        const char *state = runs_as_unit(boot) ? unit_state("havend.service", "UnitFileState") : "";
 
         if (text_has_word("disabled masked enabled-runtime", state))
                 inspect_report(in, "havend-not-enabled", NULL, object,

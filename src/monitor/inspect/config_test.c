@@ -3,12 +3,14 @@
 
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/text.h"
 
 #include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -21,13 +23,13 @@ struct known_program {
          * program's -c argument, after `option` if that is set. */
         const char *tool, *option;
         /* The configuration. A relative name is in the directory of the file on the command line. */
-        const char *config[5];
+        const char *config[6];
 };
 
 static const struct known_program known_programs[] = {
         {"nginx openresty", NULL, "-tq", {"/etc/nginx/nginx.conf"}},
         {"haproxy", NULL, "-c", {NULL}},
-        {"php-fpm", NULL, "-t", {"php.ini", "conf.d", "/etc/php-fpm.conf", "/etc/php.[di]*"}},
+        {"php-fpm", NULL, "-t", {"php.ini", "conf.d", "/etc/php-fpm.conf", "/etc/php.ini", "/etc/php.d"}},
         {"httpd apache2", NULL, "-t", {"/etc/httpd/conf", "/etc/httpd/conf*.d", "/etc/apache2/apache2.conf"}},
         {"apachectl apache2ctl",
          "/usr/sbin/apachectl configtest",
@@ -39,16 +41,9 @@ static const struct known_program known_programs[] = {
         {"dovecot", "doveconf -n", "-c", {"/etc/dovecot"}},
 };
 
-static const char *word_at(const json_t *list, size_t i)
-{
-        const char *word = json_string_value(json_array_get(list, i));
-
-        return word ? word : "";
-}
-
 static const struct known_program *find_known_program(const struct program *p)
 {
-        const char *program = basename(word_at(p->argv, 0));
+        const char *program = basename(string_at(p->argv, 0));
         char unit[160];
 
         if (text_starts_with(program, "php-fpm")) /* Debian appends the version. */
@@ -88,7 +83,7 @@ static json_t *build_default_test(const struct program *p)
         for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest))
                 json_array_append_new(argv, json_string(word));
         for (size_t i = 1; i + 1 < json_array_size(p->argv); i++) {
-                if (strcmp(word_at(p->argv, i), "-c") != 0)
+                if (strcmp(string_at(p->argv, i), "-c") != 0)
                         continue;
                 if (known->option)
                         json_array_append_new(argv, json_string(known->option));
@@ -106,6 +101,7 @@ static struct {
         int group_count;
         const char *directory;
 } identity;
+static int errors_fd;
 
 static bool find_identity(const struct program *p)
 {
@@ -123,8 +119,9 @@ static bool find_identity(const struct program *p)
         return getgrouplist(user, identity.gid, identity.groups, &identity.group_count) >= 0;
 }
 
-static void assume_identity(void)
+static void prepare_test(void)
 {
+        (void)dup2(errors_fd, STDERR_FILENO);
         if (identity.uid != getuid() && (setgroups((size_t)identity.group_count, identity.groups) == -1 ||
                                          setgid(identity.gid) == -1 || setuid(identity.uid) == -1))
                 _exit(EXIT_FAILURE);
@@ -141,7 +138,7 @@ static int run_test(const struct program *p, const json_t *command, struct child
         json_t *value;
 
         for (size_t i = 0; i < json_array_size(command) && i < WORDS_MAX; i++)
-                argv[i] = (char *)word_at(command, i);
+                argv[i] = (char *)string_at(command, i);
         json_object_foreach(p->environment, name, value)
         {
                 if (count < WORDS_MAX &&
@@ -151,7 +148,13 @@ static int run_test(const struct program *p, const json_t *command, struct child
         memcpy(environment + count, defaults, sizeof(defaults));
         run->argv = argv;
         run->env = environment;
+        errors_fd = memfd_create("errors", MFD_CLOEXEC);
         int error = child_run(run);
+        /* Standard output is quoted only if there is no error message, because it can hold the configuration. */
+        ssize_t n = pread(errors_fd, run->output, run->size - 1, 0);
+        if (n > 0)
+                run->output[n] = '\0';
+        cleanup_close(&errors_fd);
         run->argv = run->env = NULL;
         while (count > 0)
                 free(environment[--count]);
@@ -175,11 +178,11 @@ static bool is_inconclusive(const struct inspection *in, const struct program *p
         const json_t *provided = json_object_get(in->request, "provided");
         const json_t *first = json_array_get(json_object_get(p->unit, "ExecStartPre"), 0);
         bool is_prepared = (json_get_bool(p->settings, "after_program") && !strstr(output, "/var/log/")) ||
-                           (first && strcmp(word_at(first, 0), word_at(p->argv, 0)) != 0);
+                           (first && strcmp(string_at(first, 0), string_at(p->argv, 0)) != 0);
         bool lacks_file = strstr(output, "No such file") || strstr(output, "does not exist");
 
         for (size_t i = 0; i < json_array_size(provided); i++)
-                if (strstr(output, word_at(provided, i)))
+                if (strstr(output, string_at(provided, i)))
                         return true;
         return strstr(output, "Cannot assign requested address") || strstr(output, "/run/") ||
                (identity.uid != 0 && strstr(output, "Permission denied")) ||
@@ -193,7 +196,8 @@ static const char *skip_warnings(const char *output)
         for (const char *end; (end = strchr(output, '\n')) && end[1]; output = end + 1) {
                 char line[256];
                 text_format(line, sizeof(line), "%.*s", (int)(end - output), output);
-                if (!strcasestr(line, "[warn") && !strstr(line, "[NOTICE]") && !strstr(line, "AH00558"))
+                if (!strcasestr(line, "[warn") && !strcasestr(line, "warning:") &&
+                    !strstr(line, "[NOTICE]") && !strstr(line, "AH00558"))
                         break;
         }
         return output;
@@ -218,7 +222,7 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
         char output[4096];
         struct child_run run = {.search_path = true,
                                 .limit = TEST_TIMEOUT,
-                                .prepare = assume_identity,
+                                .prepare = prepare_test,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
@@ -227,7 +231,7 @@ void inspect_test_configuration(struct inspection *in, const struct program *p)
                 command = build_default_test(p);
         if (!command || !find_identity(p))
                 return;
-        const char *name = basename(word_at(command, 0));
+        const char *name = basename(string_at(command, 0));
         if (json_array_size(command) > WORDS_MAX || json_object_size(p->environment) > WORDS_MAX)
                 inspect_report_skipped(in, p->object, "the test %s gets only %d arguments and variables",
                                        name, WORDS_MAX);

@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
+#include "monitor/inspect/file_tree.h"
 
 #include <fnmatch.h>
 #include <glob.h>
@@ -16,43 +17,28 @@
 #define FILES_MAX     1000 /* for each program */
 #define FILE_SIZE_MAX (1 << 20)
 #define DEPTH_MAX     16
+#define ALL_ENTRIES   "?*" /* Matches like "*", but is distinct from the pattern of a program. */
 
-static const char *const ignored_names[] = {
-        "*-available", /* Debian links the files that are in use from elsewhere. */
-        "*~",
-        "*.bak",
-        "*.old",
-        "*.orig",
-        "*.dpkg-*",
-        "*.ucf-*",
-        "*.rpm*",
-        "*.db",
-        "*.lmdb",
-        "*.jnl",
-        "rndc.key",
-        "ssh_host_*",
-        "unbound_server.*",
-        "unbound_control.*",
-        "*snakeoil*",
-        "dh.pem",
-        "dovecot.key",
-        "dovecot.pem"};
+#define BACKUP_NAMES                                                                                         \
+        "@(*~|#*#|*.@(bak|backup|old|orig|save)?([-._0-9]*([-_0-9]))|*.@(dpkg|ucf)-*|*.rpm@(new|save|orig))"
+/* Debian links the files that are in use out of *-available. Each machine generates the others. */
+#define IGNORED_NAMES                                                                                        \
+        "@(*-available|*.db|*.lmdb|*.jnl|rndc.key|ssh_host_*|unbound_@(server|control).*|*snakeoil*|"        \
+        "dh.pem|dovecot.key|dovecot.pem)"
 
 struct file_set {
         struct inspection *in;
         struct program *program;
         json_t *digests; /* {PATH: digest} */
         bool is_partial;
+        bool only_scans; /* same.c compares these files, and limits their number and size. */
         int depth;
         char base[PATH_MAX]; /* The directory to which relative names refer, or "". */
 };
 
-bool inspect_is_compared_name(const char *name)
+bool inspect_is_backup(const char *path)
 {
-        for (size_t i = 0; i < ARRAY_SIZE(ignored_names); i++)
-                if (fnmatch(ignored_names[i], name, 0) == 0)
-                        return false;
-        return text_is_sanitized(name);
+        return fnmatch(BACKUP_NAMES, basename(path), FNM_EXTMATCH) == 0;
 }
 
 static void add_pattern(struct file_set *set, const char *pattern, bool scans);
@@ -103,7 +89,7 @@ static void add_named_files(struct file_set *set, const char *word, bool is_incl
                 return;
         text_format(path, sizeof(path), "%s%s%s", word[0] == '/' ? "" : set->base, word[0] == '/' ? "" : "/",
                     word);
-        if (!text_starts_with(path, "/etc/") || !inspect_is_compared_name(basename(path)))
+        if (!text_starts_with(path, "/etc/"))
                 return;
         if (is_included ||
             (strchr(path + strlen("/etc/"), '/') && inspect_stat(set->in, path, &st) && S_ISREG(st.st_mode)))
@@ -178,7 +164,7 @@ static void add_file(struct file_set *set, const char *path, bool scans)
 {
         char digest[DIGEST_TEXT_SIZE];
         auto_free char *text = NULL;
-        ssize_t n = file_read_all(path, FILE_SIZE_MAX, &text);
+        ssize_t n = file_read_all(path, set->only_scans ? FILE_TREE_BYTES_MAX : FILE_SIZE_MAX, &text);
 
         if (n < 0) {
                 inspect_report_skipped(set->in, path, "%s is not compared: %s", path, strerror((int)-n));
@@ -193,9 +179,10 @@ static void add_file(struct file_set *set, const char *path, bool scans)
 }
 
 /* Adds the files that match a shell pattern, and those in the directories that do. With `scans`, they are taken
- * for configuration files. */
+ * for configuration files. A program reads a backup only if its own pattern matches the file. */
 static void add_pattern(struct file_set *set, const char *pattern, bool scans)
 {
+        bool is_listing = text_ends_with(pattern, ALL_ENTRIES);
         struct stat st;
         glob_t found;
 
@@ -204,14 +191,19 @@ static void add_pattern(struct file_set *set, const char *pattern, bool scans)
         set->depth++;
         for (char **path = found.gl_pathv; *path && !set->is_partial; path++) {
                 if (json_object_get(set->digests, *path) || !text_is_sanitized(*path) ||
-                    !inspect_is_compared_name(basename(*path)) || !inspect_stat(set->in, *path, &st))
+                    (is_listing && inspect_is_backup(*path)) ||
+                    fnmatch(IGNORED_NAMES, basename(*path), FNM_EXTMATCH) == 0 ||
+                    !inspect_stat(set->in, *path, &st))
                         continue;
-                set->is_partial = json_object_size(set->digests) == FILES_MAX || set->depth > DEPTH_MAX;
+                set->is_partial = (json_object_size(set->digests) == FILES_MAX && !set->only_scans) ||
+                                  set->depth > DEPTH_MAX;
                 if (S_ISREG(st.st_mode) && !set->is_partial)
                         add_file(set, *path, scans);
                 else if (S_ISDIR(st.st_mode))
-                        add_pattern(set, PATH_FORMAT("%s%s*", *path, text_ends_with(*path, "/") ? "" : "/"),
-                                    scans);
+                        add_pattern(
+                                set,
+                                PATH_FORMAT("%s%s" ALL_ENTRIES, *path, text_ends_with(*path, "/") ? "" : "/"),
+                                scans);
         }
         set->depth--;
         globfree(&found);
@@ -241,8 +233,7 @@ static void add_paths(struct file_set *set, const json_t *list)
 {
         for (size_t i = 0; i < json_array_size(list); i++) {
                 const json_t *item = json_array_get(list, i);
-                const char *text = json_string_value(json_is_array(item) ? json_array_get(item, 0) : item);
-                const char *path = text ? strchr(text, '/') : NULL;
+                const char *path = strchr(json_is_array(item) ? string_at(item, 0) : string_at(list, i), '/');
                 if (!path)
                         continue;
                 program_add_path(set->program, path);
@@ -255,7 +246,14 @@ static void add_usual_paths(struct file_set *set, const char *unit)
 {
         static const char *const parents[] = {"/var/lib", "/var/log", "/var/cache"};
         int length = (int)strcspn(unit, "@.");
+        char own[PATH_MAX];
 
+        /* An instance can have its own directory, as postgresql@15-main has /etc/postgresql/15/main. */
+        text_format(own, sizeof(own), "/etc/%.*s", (int)(strrchr(unit, '.') - unit), unit);
+        for (char *c = strchr(own, '@'); c; c = strchr(c, '-'))
+                *c = '/';
+        if (!set->base[0] && unit[length] == '@' && !strstr(own, "//"))
+                add_start(set, own);
         if (!set->base[0]) { /* Nothing has named the program's directory. */
                 add_start(set, PATH_FORMAT("/etc/%.*s.conf", length, unit));
                 add_start(set, PATH_FORMAT("/etc/%.*s", length, unit));
@@ -266,10 +264,10 @@ static void add_usual_paths(struct file_set *set, const char *unit)
 
 static void collect_files(struct file_set *set, struct program *p)
 {
-        const char *const *known = program_config_paths(p), *unit = json_get_string(p->unit, "Id"), *path;
+        const char *const *known = program_config_paths(p), *unit = json_get_string(p->unit, "Id");
         const json_t *drop_ins = json_object_get(p->unit, "DropInPaths");
 
-        add_paths(set, p->argv);
+        add_paths(set, set->only_scans ? json_object_get(p->settings, "files") : p->argv);
         for (; known && *known; known++)
                 if (**known == '/')
                         add_start(set, *known);
@@ -280,9 +278,8 @@ static void collect_files(struct file_set *set, struct program *p)
         if (text_starts_with(json_get_string(p->unit, "FragmentPath"), "/etc/"))
                 add_pattern(set, json_get_string(p->unit, "FragmentPath"), true);
         for (size_t i = 0; i < json_array_size(drop_ins); i++)
-                if ((path = json_string_value(json_array_get(drop_ins, i))) &&
-                    (text_starts_with(path, "/etc/") || text_starts_with(path, "/run/")))
-                        add_pattern(set, path, true);
+                if (fnmatch("/@(etc|run)/*", string_at(drop_ins, i), FNM_EXTMATCH) == 0)
+                        add_pattern(set, string_at(drop_ins, i), true);
         add_paths(set, json_object_get(p->unit, "EnvironmentFiles"));
         program_add_path(p, "/tmp");
         if (set->is_partial)
@@ -299,13 +296,10 @@ static void add_database_paths(struct program *p, const char *data)
 
 static void report_file(struct inspection *in, const struct program *p, const char *path, const char *how)
 {
-        char object[PATH_MAX];
-
-        if (inspect_is_same_path(p->group, path)) /* That is the problem same-path-differs. */
+        if (inspect_is_same_path(p->group, path) && !inspect_is_backup(path)) /* That is same-path-differs. */
                 return;
-        text_format(object, sizeof(object), "file %s", path);
-        inspect_report(in, "service-file-differs", p, object, "this file of %s %s %s", p->object, how,
-                       json_get_string(p->group, "owner"));
+        inspect_report(in, "service-file-differs", p, PATH_FORMAT("file %s", path), "this file of %s %s %s",
+                       p->object, how, json_get_string(p->group, "owner"));
 }
 
 static void compare_files(struct inspection *in, const struct program *p, const struct file_set *own,
@@ -332,15 +326,16 @@ void inspect_files(struct inspection *in, struct program *p)
 {
         const json_t *other = inspect_program_view(in, p, "config");
         bool is_owner = json_has_string(p->group, "owner", in->self);
+        bool only_scans = json_object_get(p->settings, "files");
         char key[DIGEST_TEXT_SIZE];
 
         if (json_get_string(p->settings, "data")[0])
                 add_database_paths(p, json_get_string(p->settings, "data"));
-        if (json_array_size(p->argv) == 0)
+        if (json_array_size(p->argv) == 0 && !only_scans)
                 return;
-        struct file_set set = {.in = in, .program = p, .digests = json_object()};
+        struct file_set set = {.in = in, .program = p, .digests = json_object(), .only_scans = only_scans};
         collect_files(&set, p);
-        if (is_owner)
+        if (is_owner && !only_scans)
                 json_object_set_new(inspect_group_member(in, p->group, "config"), p->object,
                                     json_pack("{s:s, s:O, s:b}", "key", inspect_digest(in, "", 0, key),
                                               "digests", set.digests, "partial", set.is_partial));

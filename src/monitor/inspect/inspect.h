@@ -16,10 +16,11 @@
  *             ports, servers}]; `owner` is "" unless the group runs; for the last three, see
  *             daemon/core/problems/clients.h
  *   same      likewise, the groups that have the setting `same`, including those that run everywhere
+ *   runs_cron whether cron is a service of a group
  *   answers   that member of the previous reply
  * A program is {object, unit} for a service, {object, cgroup, argv, environment, user} for a process, and
  * {object, data} for a database. It also has `test`, `optional`, and `after_mount` and `after_program` for what
- * starts before it.
+ * starts before it. {object, files} stands for the unknown programs that read the paths of `same`.
  *
  * The reply, on descriptor 3, is {description, findings, answering, answers, traffic, peers, cpu_us}. `peers` has
  * the members `clients` and `admitted` of each other node's description. */
@@ -55,6 +56,11 @@ struct program {
         json_t *paths, *backends; /* {WORD: true} of what its configuration names, from inspect_files() */
         char cgroup[1024];        /* The directory of its cgroup, or "". */
 };
+
+static inline const char *string_at(const json_t *array, size_t i)
+{
+        return json_is_string(json_array_get(array, i)) ? json_string_value(json_array_get(array, i)) : "";
+}
 
 /* main.c */
 /* Adds a finding. `p` is NULL unless the finding concerns one program, and `object` is NULL for that program
@@ -102,8 +108,8 @@ void program_free(struct program *p);
 bool program_is_prepared(const struct program *p, const char *path);
 /* Reports what would keep systemd from starting the program's unit. */
 void inspect_unit(struct inspection *in, const struct program *p);
-/* Returns the UnitFileState of a unit, or "" if it is unknown. */
-const char *unit_file_state(const char *name);
+/* Returns a state of a unit, such as its UnitFileState, or "" if it is unknown. The next call overwrites it. */
+const char *unit_state(const char *unit, const char *name);
 /* Returns the words of a service's first ExecStart=, or NULL. */
 json_t *unit_command_line(const char *name);
 
@@ -116,6 +122,7 @@ const char *const *program_config_paths(const struct program *p);
 void inspect_files(struct inspection *in, struct program *p);
 void inspect_paths(struct inspection *in, const struct program *p); /* Requires inspect_files(). */
 void inspect_modules(struct inspection *in, const struct program *p);
+void inspect_packages(struct inspection *in, const struct program *p); /* Requires inspect_paths(). */
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count);
 void inspect_backends(struct inspection *in, const struct program *p); /* Requires inspect_ports(). */
 void inspect_open_ports(struct inspection *in);                        /* Requires inspect_ports(). */
@@ -125,8 +132,8 @@ void inspect_same_paths(struct inspection *in);
 
 /* same.c. Returns whether the group's setting `same` covers the path. */
 bool inspect_is_same_path(const json_t *group, const char *path);
-/* files.c. Returns false for the copies that editors leave behind, and for files that each machine generates. */
-bool inspect_is_compared_name(const char *name);
+/* files.c. Returns whether the file is named like a backup by an editor, a package or an administrator. */
+bool inspect_is_backup(const char *path);
 /* paths.c. Returns whether an administrator installs the files at this path, as opposed to a running program. */
 bool inspect_is_installed(const char *path);
 /* ports.c. Returns whether a service or process of a group listens on the port. */

@@ -40,14 +40,13 @@ json_t *inspect_report(struct inspection *in, const char *code, const struct pro
 
 void inspect_report_skipped(struct inspection *in, const char *subject, const char *format, ...)
 {
-        char cause[PROBLEM_TEXT_SIZE], object[PROBLEM_OBJECT_SIZE];
+        char cause[PROBLEM_TEXT_SIZE];
         va_list args;
 
         va_start(args, format);
         vsnprintf(cause, sizeof(cause), format, args);
         va_end(args);
-        text_format(object, sizeof(object), "inspection %s", subject);
-        inspect_report(in, "inspection-incomplete", NULL, object, "%s", cause);
+        inspect_report(in, "inspection-incomplete", NULL, PATH_FORMAT("inspection %s", subject), "%s", cause);
 }
 
 bool inspect_is_provided(const struct inspection *in, const char *path)
@@ -71,11 +70,9 @@ bool inspect_stat(const struct inspection *in, const char *path, struct stat *re
 
 bool inspect_list_contains(const json_t *list, const char *text)
 {
-        for (size_t i = 0; i < json_array_size(list); i++) {
-                const char *item = json_string_value(json_array_get(list, i));
-                if (item && strcmp(item, text) == 0)
+        for (size_t i = 0; i < json_array_size(list); i++)
+                if (strcmp(string_at(list, i), text) == 0)
                         return true;
-        }
         return false;
 }
 
@@ -178,6 +175,7 @@ static void inspect_programs(struct inspection *in)
                         inspect_files(in, p);
                         inspect_paths(in, p);
                         inspect_modules(in, p);
+                        inspect_packages(in, p);
                         if (!json_get_bool(group, "is_standby"))
                                 continue;
                         inspect_unit(in, p);
@@ -208,6 +206,7 @@ static void finish_description(struct inspection *in)
                 json_object_del(group, "config");
                 json_object_del(group, "paths");
                 json_object_del(group, "modules");
+                json_object_del(group, "packages");
                 inspect_report_skipped(in, name, "the services of %s use too many files to be compared",
                                        in->self);
         }

@@ -1,49 +1,83 @@
-/* Reports a module that a program has loaded on the group's owner, and that a standby lacks: an extension of PHP
- * or Python, or a plugin of a server. No configuration file needs to name it. The libraries with a version after
- * ".so" do not count, because their names change during an upgrade. */
+/* Reports the software that a program has on the group's owner, and that a standby lacks: the code that its
+ * processes have loaded, and its packages. No configuration file needs to name them. */
 #include "monitor/inspect/inspect.h"
 
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/packages.h"
 #include "base/text.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
-#define PROCESSES_MAX 16 /* The workers of a server have the same modules. */
-#define TEXT_SIZE_MAX (4 << 20)
-
-static void add_modules_of(const struct inspection *in, const char *pid, json_t *modules)
+/* Returns NULL if the process or the cgroup has ended, or after reporting an error. */
+static char *read_listing(struct inspection *in, const struct program *p, const char *path)
 {
-        auto_free char *maps = NULL;
-        char *lines;
-        struct stat st;
+        char *text;
+        ssize_t n = file_read_all(path, SIZE_MAX, &text);
 
-        if (file_read_all(PATH_FORMAT("/proc/%s/maps", pid), TEXT_SIZE_MAX, &maps) < 0)
-                return;
-        for (char *line = strtok_r(maps, "\n", &lines); line; line = strtok_r(NULL, "\n", &lines)) {
-                const char *path = strchr(line, '/');
-                /* Some programs unpack a module into a temporary directory. */
-                if (path && text_ends_with(path, ".so") && inspect_is_installed(path) &&
-                    text_is_sanitized(path) && !json_object_get(modules, path) && inspect_stat(in, path, &st))
-                        json_object_set_new(modules, path, json_true());
-        }
+        if (n < 0 && n != -ENOENT && n != -ESRCH)
+                inspect_report_skipped(in, p->object, "cannot list the modules of %s: %s", p->object,
+                                       strerror((int)-n));
+        return text;
 }
 
-static json_t *describe_modules(const struct inspection *in, const struct program *p)
+static json_t *describe_modules(struct inspection *in, const struct program *p)
 {
+        auto_free char *pids = read_listing(in, p, PATH_FORMAT("%s/cgroup.procs", p->cgroup));
         json_t *modules = json_object();
-        auto_free char *pids = NULL;
-        char *lines;
-        int count = 0;
+        struct stat st;
 
-        if (file_read_all(PATH_FORMAT("%s/cgroup.procs", p->cgroup), TEXT_SIZE_MAX, &pids) < 0)
-                return modules;
-        for (char *pid = strtok_r(pids, "\n", &lines); pid && count++ < PROCESSES_MAX;
-             pid = strtok_r(NULL, "\n", &lines))
-                add_modules_of(in, pid, modules);
+        for (char *rest = pids, *pid; (pid = strsep(&rest, "\n")) && pid[0];) {
+                auto_free char *maps = read_listing(in, p, PATH_FORMAT("/proc/%s/maps", pid));
+                for (char *lines = maps, *line; (line = strsep(&lines, "\n"));) {
+                        char *path = strchr(line, '/'), *suffix = strstr(line, ".so.");
+                        if (suffix) /* An upgrade changes the numbers after the first. */
+                                *strchrnul(suffix + strlen(".so."), '.') = '\0';
+                        /* Some programs unpack a module into a temporary directory. */
+                        if (path && strstr(line, " r-xp ") && inspect_is_installed(path) &&
+                            text_is_sanitized(path) && !json_object_get(modules, path) &&
+                            inspect_stat(in, path, &st))
+                                json_object_set_new(modules, path, json_true());
+                }
+        }
         return modules;
+}
+
+/* Returns {PACKAGE: whether it is complete}. */
+static json_t *describe_packages(const struct inspection *in, const struct program *p)
+{
+        json_t *packages = packages_find_needed(json_get_string(p->unit, "FragmentPath"),
+                                                inspect_program_view(in, p, "paths")),
+               *value;
+        const char *name;
+
+        json_object_foreach(packages, name, value)
+        {
+                if (packages_find_damage(name, json_object_get(in->request, "provided"))[0])
+                        json_object_set_new(packages, name, json_false());
+        }
+        return packages;
+}
+
+void inspect_packages(struct inspection *in, const struct program *p)
+{
+        const char *owner = json_get_string(p->group, "owner"), *name;
+        json_t *packages = inspect_program_view(in, p, "packages"), *is_complete;
+
+        if (p->unit && strcmp(owner, in->self) == 0)
+                json_object_set_new(inspect_group_member(in, p->group, "packages"), p->object,
+                                    describe_packages(in, p));
+        json_object_foreach(packages, name, is_complete)
+        {
+                const char *damage = packages_find_damage(name, json_object_get(in->request, "provided"));
+                if (!damage || (damage[0] && json_is_true(is_complete)))
+                        inspect_report(in, "package-missing", p, PATH_FORMAT("package %s", name),
+                                       "%s has this package on %s, but %s is not %s on %s", p->object, owner,
+                                       damage ? damage : "it", damage ? "usable" : "installed", in->self);
+        }
 }
 
 void inspect_modules(struct inspection *in, const struct program *p)
@@ -64,8 +98,8 @@ void inspect_modules(struct inspection *in, const struct program *p)
                 if (inspect_is_provided(in, path) || inspect_stat(in, path, &st))
                         continue;
                 inspect_report(in, "service-file-differs", p, PATH_FORMAT("file %s", path),
-                               "%s has loaded this module on %s, but it is not installed on %s", p->object,
-                               owner, in->self);
+                               "%s has loaded this module or program on %s, but it is not installed on %s",
+                               p->object, owner, in->self);
                 return; /* One missing package often has many modules. */
         }
 }

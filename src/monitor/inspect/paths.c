@@ -3,6 +3,8 @@
  * compared, because they often differ on purpose. */
 #include "monitor/inspect/inspect.h"
 
+#include "base/cleanup.h"
+#include "base/file.h"
 #include "base/path.h"
 #include "base/text.h"
 
@@ -32,11 +34,15 @@ bool inspect_is_installed(const char *path)
         return is_within_any(path, installed_trees, ARRAY_SIZE(installed_trees));
 }
 
-/* Returns "full", "read-only", "empty" or "". */
+/* Returns "full", "read-only", "empty", "newer than its .db file" or "". */
 static const char *get_condition(const char *path, const struct stat *st)
 {
         struct statvfs fs;
+        struct stat table;
 
+        if (S_ISREG(st->st_mode) && stat(PATH_FORMAT("%s.db", path), &table) == 0 &&
+            table.st_mtime < st->st_mtime)
+                return "newer than its .db file";
         if (!S_ISDIR(st->st_mode))
                 return S_ISREG(st->st_mode) && st->st_size == 0 ? "empty" : "";
         if (inspect_is_installed(path) || statvfs(path, &fs) == -1)
@@ -100,7 +106,10 @@ static void add_named_path(struct path_set *set, const char *named)
         char path[PATH_MAX];
         struct stat st;
 
-        if (!inspect_is_installed(named) && !is_within_any(named, working_trees, ARRAY_SIZE(working_trees)))
+        if ((!inspect_is_installed(named) &&
+             !is_within_any(named, working_trees, ARRAY_SIZE(working_trees))) ||
+            (json_object_get(set->program->settings, "files") &&
+             inspect_is_same_path(set->program->group, named)))
                 return;
         /* A database server's package creates its directory in /run when that is needed. */
         bool is_created =
@@ -123,7 +132,7 @@ static void add_entries(struct path_set *set, const char *directory)
         if (glob(PATH_FORMAT("%s/%s", directory, is_data ? "*" : "index.*"), 0, NULL, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
-                if (inspect_is_compared_name(basename(*path)) && examine(set, *path, &st) &&
+                if (text_is_sanitized(*path) && !inspect_is_backup(*path) && examine(set, *path, &st) &&
                     (is_data ? S_ISDIR(st.st_mode) : inspect_is_installed(*path)))
                         add_path(set, *path, &st, !is_data);
         globfree(&found);
@@ -182,17 +191,24 @@ static bool is_unmounted(const char *path, const struct stat *st)
         return is_listed || is_empty;
 }
 
+/* A server that already runs does not create the directory of its socket again. */
+static bool has_socket_in(const char *directory)
+{
+        auto_free char *sockets = NULL;
+
+        return file_read_all("/proc/net/unix", SIZE_MAX, &sockets) > 0 &&
+               strstr(sockets, PATH_FORMAT("%s/", directory));
+}
+
 /* Returns whether a difference was reported. */
 static bool compare_path(struct inspection *in, const struct program *p, const char *path,
                          const json_t *other)
 {
-        const char *owner = json_get_string(p->group, "owner");
-        char object[PATH_MAX];
+        const char *owner = json_get_string(p->group, "owner"), *object = PATH_FORMAT("file %s", path);
         struct stat st;
 
-        text_format(object, sizeof(object), "file %s", path);
         if (!inspect_stat(in, path, &st)) {
-                if (json_get_bool(other, "required"))
+                if (json_get_bool(other, "required") || has_socket_in(path))
                         inspect_report(in, "service-file-differs", p, object,
                                        "%s uses this path on %s, but it does not exist on %s", p->object,
                                        owner, in->self);

@@ -2,6 +2,7 @@
 #include "monitor/inspect/inspect.h"
 
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "monitor/inspect/file_tree.h"
@@ -27,15 +28,46 @@ static const char *find_reference_node(const struct inspection *in, const json_t
         return name;
 }
 
+/* files.c compares the backups that a program includes, and `haven copy` lists all. */
+static json_t *remove_backups(json_t *tree, const char *root)
+{
+        const char *path;
+        json_t *entry;
+        void *next;
+
+        json_object_foreach_safe(tree, next, path, entry)
+        {
+                if (json_has_string(entry, "type", "file") && inspect_is_backup(path) &&
+                    strcmp(path, root) != 0)
+                        json_object_del(tree, path);
+        }
+        return tree;
+}
+
+static void check_cron(struct inspection *in, const char *unit)
+{
+        const char *state = unit_state(unit, "UnitFileState");
+
+        if (strcmp(state, "enabled") == 0)
+                state = unit_state(unit, "ActiveState");
+        if (text_has_word("disabled masked inactive failed", state))
+                inspect_report(in, "cron-not-running", NULL, PATH_FORMAT("unit %s", unit),
+                               "'same' lists cron jobs, but %s is %s on %s", unit, state, in->self);
+}
+
 static void inspect_path(struct inspection *in, const json_t *group, const char *path, json_t *own)
 {
         char why[FILE_TREE_ERROR_SIZE], digest[DIGEST_TEXT_SIZE];
         const char *node = find_reference_node(in, group), *object = PATH_FORMAT("path %s", path);
         const json_t *other = find_published_digests(in, node);
         const struct program of_group = {.group = group};
-        json_auto_t *tree = file_tree_read(path, why);
+        json_auto_t *tree = remove_backups(file_tree_read(path, why), path);
         auto_free char *text = tree ? json_dumps(tree, JSON_COMPACT) : NULL;
 
+        if ((text_starts_with(path, "/etc/cron") || path_is_within(path, "/var/spool/cron")) &&
+            !json_get_bool(in->request, "runs_cron"))
+                check_cron(in,
+                           unit_state("cron.service", "UnitFileState")[0] ? "cron.service" : "crond.service");
         if (!text) {
                 inspect_report(in, "same-path-differs", &of_group, object, "cannot compare %s",
                                tree ? path : why);

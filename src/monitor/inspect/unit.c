@@ -82,20 +82,14 @@ static json_t *query_unit(const char *unit, const char *interface, const char *n
         return value;
 }
 
-static const char *query_state(const char *unit, const char *name, char text[static 32])
-{
-        json_t *value = query_unit(unit, SYSTEMD_NAME ".Unit", name);
-
-        text_copy(text, 32, json_is_string(value) ? json_string_value(value) : "");
-        json_decref(value);
-        return text;
-}
-
-const char *unit_file_state(const char *name)
+const char *unit_state(const char *unit, const char *name)
 {
         static char text[32];
+        json_t *value = query_unit(unit, SYSTEMD_NAME ".Unit", name);
 
-        return query_state(name, "UnitFileState", text);
+        text_copy(text, sizeof(text), json_is_string(value) ? json_string_value(value) : "");
+        json_decref(value);
+        return text;
 }
 
 json_t *unit_command_line(const char *name)
@@ -105,13 +99,6 @@ json_t *unit_command_line(const char *name)
 
         json_decref(commands);
         return words;
-}
-
-static const char *string_at(const json_t *array, size_t i)
-{
-        const char *text = json_string_value(json_array_get(array, i));
-
-        return text ? text : "";
 }
 
 /* --- The command and its environment --- */
@@ -294,14 +281,13 @@ static void check_paths(struct inspection *in, const struct program *p)
 static void check_dependencies(struct inspection *in, const struct program *p, const char *setting)
 {
         const json_t *units = json_object_get(p->unit, setting);
-        char state[32];
 
         for (size_t i = 0; i < json_array_size(units); i++) {
                 const char *name = string_at(units, i);
-                if (text_has_word("sysinit.target system.slice -.mount", name) ||
-                    !query_state(name, "LoadState", state)[0])
+                if (text_has_word("sysinit.target system.slice -.mount", name))
                         continue;
-                if (strcmp(state, "loaded") != 0)
+                const char *state = unit_state(name, "LoadState");
+                if (state[0] && strcmp(state, "loaded") != 0)
                         inspect_report(in, "unit-cannot-start", p, NULL,
                                        "the unit names %s in %s=, whose load state is '%s'", name, setting,
                                        state);

@@ -9,9 +9,9 @@ import time
 import pytest
 
 from databases_hand import missing
-from lab import now
+from lab import now, wait_for
 from lab.haven import CALM
-from lab.health import wait_cleared, wait_healthy, wait_problem
+from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.seed import choose_seed
 from lab.tools import PG_VERSION, build, tool
 
@@ -63,6 +63,7 @@ def test_the_directories_and_the_read_only_setting_of_a_replica_are_compared(lab
         ("echo default_transaction_read_only = on >>/etc/postgresql/%s/main/postgresql.conf" % PG_VERSION,
          "data-settings-differ", "postgresql main", "default_transaction_read_only"),
         ("chown root %s/pg_twophase" % DATA, "service-file-differs", "file %s/pg_twophase" % DATA, "owner root:"),
+        ("mv /run/postgresql /run/gone", "service-file-differs", "file /run/postgresql", "does not exist on beta"),
     ])
 
 
@@ -147,6 +148,66 @@ def test_a_missing_module_and_a_missing_log_directory_are_reported(servers):
     wait_healthy(c)
     check_reported(c, [("rm /usr/local/lib/driver.so", "service-file-differs", "file /usr/local/lib/driver.so", "loaded this module"),
                        ("rm -r /var/log/nginx", "service-test-failed", "service nginx", "/var/log/nginx")])
+
+
+def test_a_failed_test_quotes_its_error(lab):
+    test = ["/bin/sh", "-c", "seq 5000; echo 'app: Warning: old syntax' >&2; echo 'app: Fatal: line 7' >&2; false"]
+    found = inspect(lab.add_node("alpha"), groups=[{"name": "it", "is_standby": True, "programs": [{"object": "app", "test": test}]}])
+    assert [f["cause"].strip() for f in found if f["group"]] == ["the configuration test sh fails: app: Fatal: line 7"]
+
+
+def test_processes_that_cannot_be_listed_are_reported(lab):
+    program = {"object": "process app", "cgroup": "/dev/null"}
+    found = inspect(lab.add_node("alpha"), groups=[{"name": "it", "owner": "alpha", "programs": [program]}])
+    assert ("inspection-incomplete", "inspection process app") in {(f["code"], f["object"]) for f in found}
+
+
+APPLICATION = r"""mkdir -p /var/lib/dpkg/info /usr/local/{bin,lib} /etc/app/{one/sites,two} /etc/cron.d; cd /var/lib/dpkg
+package() {
+    printf 'Package: %s\nStatus: install ok installed\nArchitecture: all\n%b\n\n' "$1" "$2" >>status
+    echo /usr/local/bin/$1 >info/$1.list; install /dev/null /usr/local/bin/$1
+}
+package app 'Depends: absent | framework:any (>= 1), other\nRecommends: converter'; echo /lib/systemd/system/app@.service >>info/app.list
+package framework 'Depends: parser'; package plugin 'Depends: app (= 1)'; package editor 'Depends: parser'
+package parser; package converter; package other; rm /usr/local/bin/other
+cp /usr/lib/*/libanl.so.1 /usr/local/lib/libapp.so.1.$HOSTNAME; ln -s libapp.so.1.$HOSTNAME /usr/local/lib/libapp.so.1
+cd /etc/app; printf 'include sites/*\nusers hash:/etc/users\n' >one/app.conf; touch -d yesterday /etc/users; touch /etc/users.db
+echo '* * * * * root /usr/local/bin/nightly' >/etc/cron.d/app; touch /usr/local/bin/nightly; systemctl enable --now cron
+"""
+WORKERS = "[Service]\nExecStart=/bin/sh -c 'for i in `seq 20`; do sleep 3000 & done; LD_PRELOAD=/usr/local/lib/libapp.so.1 sleep 3000; :'\n"
+REMOVE = "sed -i '/^Package: %s$/{n;s/installed/config-files/}' /var/lib/dpkg/status"
+
+
+def start_application(servers):
+    c = servers(units={"app@": WORKERS, "cron": SLEEPER + "[Install]\nWantedBy=multi-user.target\n"}, prepare=APPLICATION, timing=CALM,
+                groups=[group("app", "same = {/etc/app/one, /etc/cron.d/app}", "service app@one { }")])
+    c.start(timeout=120)
+    wait_healthy(c)
+    return c
+
+
+def wait_exactly(c, expected):
+    def found():
+        status = c["alpha"].status()
+        return {"%(code)s %(object)s" % p for p in status["problems"] + status["unconfirmed"]}
+    wait_for(lambda: found() == expected, DETECTION, lambda: "missing: %s; wrong: %s" % (expected - found(), found() - expected), 1)
+
+
+def test_the_software_and_the_jobs_of_an_application_are_compared(servers):
+    c = start_application(servers)
+    c["beta"].sh(REMOVE % "plugin" + "; cd /usr/local; rm bin/parser bin/nightly lib/libapp.*; chmod -x bin/converter\n"
+                 "systemctl disable cron; touch /etc/users /etc/app/one/sites/shop~")
+    wait_exactly(c, {"cron-not-running unit cron.service", *("package-missing package " + p for p in ("plugin", "parser", "converter")),
+                     *("service-file-differs file " + path for path in (
+                         "/usr/local/bin/nightly", "/usr/local/lib/libapp.so.1", "/etc/users", "/etc/app/one/sites/shop~"))})
+
+
+def test_backups_other_instances_and_unrelated_packages_are_not_reported(servers):
+    c = start_application(servers)
+    c["beta"].sh(REMOVE % "editor" + "; cd /etc/app; touch two/app.conf one/app.conf{~,.bak,.bak-2027-01-02,.orig,.ucf-dist}\n"
+                 "echo >>/etc/cron.d/app")  # shows that the comparison has run
+    wait_exactly(c, {"same-path-differs path /etc/cron.d/app"})
+    assert "app.conf.bak" in c["alpha"].haven("copy", "--dry-run").stdout
 
 
 def test_a_wrong_clock_is_reported(cluster):

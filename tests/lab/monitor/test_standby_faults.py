@@ -211,7 +211,8 @@ def test_an_alert_reports_real_servers_by_default(lab, farm):  # noqa: F811
     ("description-1.json", set()),
     ("description-2.json", {("service-file-differs", "file /srv/shop")}),
     ("description-3.json", {("service-file-differs", "file /srv/shop"), ("firewall-differs", "chain nat")}),
-    ("description-4.json", {("service-file-differs", "file /opt/app/driver.so")})], ids=["1", "2", "3", "4"])
+    ("description-4.json", {("service-file-differs", "file /opt/app/driver.so")}),
+    ("description-5.json", {("package-missing", "package app-plugin")})], ids=["1", "2", "3", "4", "5"])
 def test_a_recorded_description_is_understood(lab, cluster, sample, more):
     alpha = cluster(service=None).machine("alpha")
     alpha.run("sysctl", "-qw", "net.ipv4.ip_forward=0")

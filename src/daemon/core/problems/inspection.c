@@ -60,7 +60,8 @@ static const struct problem_type *const finding_types[] = {
         &problem_admin_port_filtered,    &problem_firewall_differs,
         &problem_backend_unreachable,    &problem_group_unreachable,
         &problem_interface_unusable,     &problem_director_cut_off,
-        &problem_inspection_incomplete,  &problem_same_path_differs};
+        &problem_inspection_incomplete,  &problem_same_path_differs,
+        &problem_package_missing,        &problem_cron_not_running};
 
 /* Builds the request for haven-inspect. monitor/inspect/inspect.h describes its members. */
 
@@ -141,6 +142,11 @@ static json_t *programs_to_json(const struct core *core, const struct config_gro
                                (r->kind != RESOURCE_MIRROR && resource_provides_directory(r, path));
                 after_program |= resource_type_of(r)->runs_user_program;
         }
+        if (g->same)
+                json_array_append_new(programs,
+                                      json_pack("{s:s, s:o, s:b, s:b}", "object", "a file in 'same'", "files",
+                                                strings_to_json(g->same), "after_mount", after_mount,
+                                                "after_program", true));
         return programs;
 }
 
@@ -277,6 +283,7 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
         json_t *groups = json_array(), *provided = json_array(), *peers = json_object(),
                *offline = json_object(), *same = json_array();
         char path[PATH_MAX];
+        bool runs_cron = false;
         size_t size;
 
         for (size_t g = 0; g < c->group_count; g++) {
@@ -284,9 +291,13 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
                         json_array_append_new(groups, group_to_json(core, (int)g, now));
                 if (c->group[g].same && core_group_has_node(&c->group[g], core->self))
                         json_array_append_new(same, group_to_json(core, (int)g, now));
-                for (size_t i = 0; i < c->group[g].resource_count; i++)
-                        if (resource_provides_directory(&c->group[g].resource[i], path))
+                for (size_t i = 0; i < c->group[g].resource_count; i++) {
+                        const struct config_resource *r = &c->group[g].resource[i];
+                        if (resource_provides_directory(r, path))
                                 json_array_append_new(provided, json_string(path));
+                        runs_cron |= r->kind == RESOURCE_SERVICE &&
+                                     text_has_word("cron.service crond.service", r->service.unit);
+                }
         }
         /* jansson does not add a member whose value is NULL. */
         for (int i = 0; i < (int)c->node_count; i++) {
@@ -303,6 +314,7 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
                                     "secret", core->data_secret, "boot", boot_to_json(core), "provided",
                                     provided, "offline", offline, "peers", peers, "groups", groups);
         json_object_set_new(request, "same", same);
+        json_object_set_new(request, "runs_cron", json_boolean(runs_cron));
         json_object_set(request, "answers", json_object_get(core->inspector->reply, "answers"));
         add_addresses(request, c);
         return request;
