@@ -18,6 +18,7 @@ SETTLE_TIME = 10  # for haven to learn what the servers show
 CATCH_UP_TIME = 40
 RESET_TIME = 5  # from the first new connection until the old ones have been reset
 TRACKING_TIME = 2  # for the other nodes to learn of a connection
+NOTIFICATION_TIME = 10  # from the end of a short incident until haven reports it
 TICK = 0.5
 # The states in which haven may wait for an operator after all faults have ended and all commands have been undone.
 OPERATOR_CODES = {"release-unconfirmed", "waiting-for-latest-data", "data-in-doubt", "waiting-for-files", "mirror-diverged"}
@@ -323,6 +324,8 @@ class Trial:
                 continue
             if "do" in step and previous.get("wait") == "judge":  # The other waits let a fault meet a cluster that is still recovering.
                 self.wait(lambda: not self.expect.recent or not self.expect.can_settle(), CATCH_UP_TIME)
+            if "calm" in previous and "do" in step and ACTIONS[step["do"]].is_work:
+                self.pause(NOTIFICATION_TIME)
             began, was_at_rest, was_ok, notified = now(), self.expect.is_at_rest(), self.ok_since, len(self.site.notifications())
             action = self.begin(step) if "do" in step else self.end(step["end"])
             self.check_availability() if step["wait"] == "judge" else self.pause(step["wait"])
