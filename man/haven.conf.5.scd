@@ -418,7 +418,7 @@ the unit (Restart=), haven counts a failure only if the unit is not running stab
 crashing after 10s is reported as *resource-failed*, and haven adds no restarts of its own. A unit that you freeze also has *start-timeout*.
 *systemctl restart* is no failure if it ends within *stop-timeout* plus *start-timeout*; see also *haven-checks*(7).
 A package that stops the unit has as long to start it. haven enables the unit meanwhile, because Debian's packages start no disabled unit.
-Starts by haven do not count toward the unit's StartLimitBurst=.
+If the package leaves the unit stopped, haven starts it. Starts by haven do not count toward the unit's StartLimitBurst=.
 
 haven reports a unit that someone starts on another node. With *exclusive = data*, it also stops the unit there, except in maintenance mode,
 and until then no other node starts that unit or the resources after it.
