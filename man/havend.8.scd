@@ -206,6 +206,9 @@ havend does not start without CAP_NET_RAW. Without another of these capabilities
 |  CAP_SETPCAP
 :  bounding-set
 :  A check command can gain privileges from a setuid program.
+|  CAP_SYS_PTRACE
+:  -
+:  Health cannot compare the modules of other users' processes, and reports that.
 |  CAP_DAC_READ_SEARCH
 :  -
 :  A *mirror* is not notified of changes and finds them by scanning.
