@@ -6,7 +6,6 @@
 #include "base/text.h"
 
 #include <netdb.h>
-#include <stdlib.h>
 
 /* A name server or a back end that does not answer must not hold up the other inspections. */
 #define TIME_LIMIT span_s(10)

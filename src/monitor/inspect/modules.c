@@ -10,7 +10,6 @@
 #include "base/text.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 /* Returns NULL if the process or the cgroup has ended, or after reporting an error. */
 static char *read_listing(struct inspection *in, const struct program *p, const char *path)

@@ -8,7 +8,6 @@
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <netinet/tcp.h>
-#include <stdlib.h>
 
 #define LISTENERS_MAX  4096
 #define DIAG_CGROUP_ID 21 /* INET_DIAG_CGROUP_ID, which older headers lack */

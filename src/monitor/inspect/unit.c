@@ -207,8 +207,10 @@ void program_free(struct program *p)
 
 bool program_is_prepared(const struct program *p, const char *path)
 {
-        static const char *const lists[] = {"RuntimeDirectory", "StateDirectory", "CacheDirectory",
-                                            "LogsDirectory"};
+        static const char *const lists[][2] = {{"RuntimeDirectory", "/run"},
+                                               {"StateDirectory", "/var/lib/"},
+                                               {"CacheDirectory", "/var/cache/"},
+                                               {"LogsDirectory", "/var/log/"}};
         static const char *const dependencies[] = {"Requires", "Wants", "BindsTo"};
         const json_t *commands = json_object_get(p->unit, "ExecStartPre");
         /* No program creates the log directory of another. */
@@ -219,7 +221,7 @@ bool program_is_prepared(const struct program *p, const char *path)
         for (size_t i = 0; i < json_array_size(commands); i++)
                 found |= strcmp(string_at(json_array_get(commands, i), 0), string_at(p->argv, 0)) != 0;
         for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
-                found |= json_array_size(json_object_get(p->unit, lists[i])) > 0;
+                found |= json_array_size(json_object_get(p->unit, lists[i][0])) && strstr(path, lists[i][1]);
         for (size_t i = 0; i < ARRAY_SIZE(dependencies); i++) {
                 const json_t *units = json_object_get(p->unit, dependencies[i]);
                 for (size_t k = 0; k < json_array_size(units); k++) {

@@ -150,6 +150,15 @@ def test_a_missing_module_and_a_missing_log_directory_are_reported(servers):
                        ("rm -r /var/log/nginx", "service-test-failed", "service nginx", "/var/log/nginx")])
 
 
+def test_a_directory_that_systemd_creates_excuses_no_other(servers):
+    app = "[Service]\nExecStart=/usr/bin/sleep infinity\nRuntimeDirectory=app\nStateDirectory=app\n"
+    c = servers(units={"app": app}, groups=[group("web", "service app { }")], timing=CALM, prepare="mkdir -p /var/log/app")
+    c.start()
+    wait_healthy(c)
+    check_reported(c, [("rmdir /var/log/app", "service-file-differs", "file /var/log/app", "does not exist on beta")])
+    assert len(c["alpha"].status()["problems"]) == 1
+
+
 def test_a_failed_test_quotes_its_error(lab):
     test = ["/bin/sh", "-c", "seq 5000; echo 'app: Warning: old syntax' >&2; echo 'app: Fatal: line 7' >&2; false"]
     found = inspect(lab.add_node("alpha"), groups=[{"name": "it", "is_standby": True, "programs": [{"object": "app", "test": test}]}])
