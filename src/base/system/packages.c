@@ -26,7 +26,7 @@ static json_t *get_packages(void)
         packages = json_object();
         for (char *rest = text, *value, *name = ""; (value = strsep(&rest, "\n"));) {
                 const char *field = strsep(&value, " ");
-                for (char *c = value; c && (c = strpbrk(c, ",:"));)
+                for (char *c = value ? strpbrk(value, ",:") : NULL; c; c = strpbrk(c, ",:"))
                         *c = ' ';
                 if (value && strcmp(field, "Package:") == 0) {
                         name = value;
@@ -57,7 +57,7 @@ static char *read_paths(const char *name, const json_t *fields)
 /* NOLINTNEXTLINE(misc-no-recursion): each package is visited once. */
 static void add_with_dependencies(json_t *needed, const char *names)
 {
-        auto_free char *copy = strdup(names);
+        char *copy = strdup(names);
 
         for (char *rest = copy, *name; (name = strsep(&rest, " "));) {
                 const json_t *fields = json_object_get(get_packages(), name);
@@ -65,6 +65,7 @@ static void add_with_dependencies(json_t *needed, const char *names)
                     json_object_set_new(needed, name, json_true()) == 0)
                         add_with_dependencies(needed, json_get_string(fields, "Depends:"));
         }
+        free(copy);
 }
 
 json_t *packages_find_needed(const char *unit_file, const json_t *files)
