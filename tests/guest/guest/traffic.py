@@ -18,7 +18,8 @@ async def serve(name, port):
     async def answer(reader, writer):
         with contextlib.suppress(*ERRORS), contextlib.closing(writer):
             while True:
-                if b" /stream " in await reader.readuntil(b"\r\n\r\n"):
+                request = await reader.readuntil(b"\r\n\r\n")
+                if b" /stream " in request:
                     writer.write(b"HTTP/1.1 200 OK\r\n\r\n")
                     for number in itertools.count():
                         writer.write(b"%d %f %s\n" % (number, time.time(), b"x" * 1000))
@@ -26,6 +27,8 @@ async def serve(name, port):
                         await asyncio.sleep(0.5)
                 status = 500 if os.path.exists("/run/sick") else 200
                 writer.write(b"HTTP/1.1 %d -\r\nContent-Length: %d\r\n\r\n%s\n" % (status, len(name) + 1, name.encode()))
+                if b" HTTP/1.0\r\n" in request:  # keepalived's check reads until the connection ends.
+                    return
 
     await (await asyncio.start_server(answer, "0.0.0.0", port, backlog=1024)).serve_forever()
 
