@@ -141,7 +141,13 @@ class Pair(Shop):
         self.handover, self.drill, self.way_back = steps[:drill + 1], steps[drill + 1:failure], steps[failure + 1:]
 
     def set_up(self):
-        self.guide.follow(self.handover + self.drill)
+        self.guide.follow(self.handover)
+        self.run_drill()
+
+    def run_drill(self):
+        self.guide.follow(self.drill)
+        wait_for(lambda: any("recovered" in subject and "drill" in subject for subject, *_ in self.post.mails()), PATIENCE,
+                 lambda: "the drill's last mail: %s" % self.post.mails(), 1)
         self.wait_healthy()
 
     def active(self):
