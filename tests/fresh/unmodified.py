@@ -85,14 +85,15 @@ class Debian:
         os.mkdir(self.updates)
         repository.index(self.updates)
 
-    def add(self, name, number, packages=(), available=(), haven=("haven",), boot_seconds=0):
+    def add(self, name, number, packages=(), available=(), haven=("haven",), boot_seconds=0, kind=None):
         """Boots a new machine, on which Debian's `packages` and the packages `haven` are installed. apt-get can install those that are
         `available`. `boot_seconds` is the time that firmware and kernel would need at each reboot."""
-        wanted = sorted({*STANDARD, *repository.haven_dependencies(self.haven), *packages})
+        kind = kind or DebianMachine
+        wanted = sorted({*STANDARD, *kind.packages, *repository.haven_dependencies(self.haven), *packages})
         made = installation(self.release, wanted, sorted(available))
         self.sources.add(made + "/debian")
         with POWER:
-            machine = self.lab.add_machine(name, number, self.lab.networks, kind=DebianMachine, image=made + "/disk",
+            machine = self.lab.add_machine(name, number, self.lab.networks, kind=kind, image=made + "/disk",
                                            repositories=[made + "/debian", self.haven, self.updates], boot_seconds=boot_seconds)
         machine.wait_up()
         machine.sh("apt-get update -q; NEEDRESTART_SUSPEND=1 apt-get install -y -q %s; sync -f /" % " ".join(haven))
@@ -106,6 +107,8 @@ class Debian:
 
 class DebianMachine(Machine):
     """Made by Debian.add(). After `reboot` it boots again by itself, and after `poweroff` it stays off."""
+
+    packages = ()  # that each machine of this kind needs
 
     def __init__(self, lab, name, number, image, repositories, boot_seconds):
         super().__init__(lab, name, number)

@@ -91,11 +91,11 @@ class Plan:
         self.add_linters()
 
     def add_platforms(self):
-        cross = "fresh/test_cross.py"
-        self.add_pytest("debian-12/", [*INSTALLATION, "fresh/test_ansible.py"], HAVEN_DEBIAN="bookworm")
+        cross, debian_12 = "fresh/test_cross.py", ["fresh/test_ansible.py", "fresh/test_virtual_machines.py"]
+        self.add_pytest("debian-12/", [*INSTALLATION, *debian_12], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", INSTALLATION, HAVEN_DEBIAN="trixie")
         self.add_pytest("cross/", [cross], HAVEN_DEBIAN="trixie")
-        self.add_pytest("", ["fresh"], [*INSTALLATION, *UNMODIFIED, YEAR, "fresh/test_ansible.py", cross])
+        self.add_pytest("", ["fresh"], [*INSTALLATION, *UNMODIFIED, YEAR, *debian_12, cross])
         self.add_generated_sources(PLAIN)
         self.jobs.append(Job("old-glibc", ["tests/old-glibc", PLAIN], keys={"old-glibc": self.keys.of_tree()}, needs=("build-generated",),
                              weight=CORES))
