@@ -29,7 +29,9 @@ def group(body):
 
 
 def count(c, kinds):
-    return sum(event["kind"] in kinds for node in c.nodes.values() for event in node.events())
+    """Node.events() has only the latest events, so its count can fall."""
+    lines = [line for node in c.nodes.values() for line in node.haven("events", "--json", "-n", "1000").stdout.splitlines()]
+    return sum(json.loads(line)["kind"] in kinds for line in lines)
 
 
 def wait_check(node, *words):
