@@ -77,8 +77,9 @@ def test_a_problem_is_reported_everywhere_and_alerted_once(lab, cluster, alerts)
 
     c.power_on(lost)
     wait_for(lambda: alerts("list", "resolved problem %s node-offline " % lost), 60, "the alert about the recovery")
+    wait_for(lambda: alerts("usual", "up"), 60, "the end of the incident")
     assert len(alerts("list", offline)) == 1
-    assert alerts("usual", "problem") + alerts("usual", "resolved") == [] and alerts("usual", "up")
+    assert alerts("usual", "problem") + alerts("usual", "resolved") == []
     events = [e for name in c.nodes for e in c[name].events() if e["kind"] == "problem" and e["text"].startswith("node-offline ")]
     assert sorted((e["code"], e["subject"]) for e in events) == [("problem-cleared", lost), ("problem-confirmed", lost)]
 
