@@ -408,13 +408,14 @@ static void publish_description(struct inspector *in, const json_t *description)
 
 /* --- Running haven-inspect --- */
 
-static bool has_finding(const json_t *reply, const json_t *finding)
+/* Returns whether the reply has a finding with this code about the object of `finding`. */
+static bool has_finding(const json_t *reply, const char *code, const json_t *finding)
 {
         const json_t *list = json_object_get(reply, "findings");
 
         for (size_t i = 0; i < json_array_size(list); i++) {
                 const json_t *other = json_array_get(list, i);
-                if (json_has_string(other, "code", json_get_string(finding, "code")) &&
+                if (json_has_string(other, "code", code) &&
                     json_has_string(other, "object", json_get_string(finding, "object")) &&
                     json_has_string(other, "group", json_get_string(finding, "group")))
                         return true;
@@ -428,7 +429,8 @@ static void accept_reply(struct inspector *in, json_t *reply)
 
         for (size_t i = 0; i < json_array_size(findings); i++) {
                 json_t *finding = json_array_get(findings, i);
-                bool repeated = json_get_bool(finding, "repeated") || has_finding(in->reply, finding);
+                bool repeated = json_get_bool(finding, "repeated") ||
+                                has_finding(in->reply, json_get_string(finding, "code"), finding);
                 json_object_set_new(finding, "repeated", json_boolean(repeated));
                 if (!repeated)
                         repeat_soon(in, REPEAT_DELAY);
@@ -582,6 +584,9 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         struct problem *p = problem_raise(&about, type, "%s", redact_secrets(cause));
         /* The checks of a director run at different times on each node, so that difference must last. */
         p->confirmed = repeated && (p->confirmed || (ranks_last && type != &problem_director_cut_off));
+        /* A move restarts the delay of a comparison. A closed port needs none once it has had an effect. */
+        p->confirmed |= type == &problem_port_filtered &&
+                        has_finding(core->inspector->reply, problem_group_unreachable.code, finding);
         p->disqualifies |= ranks_last;
         if (ranks_last || json_get_bool(finding, "outage"))
                 p->severity =
