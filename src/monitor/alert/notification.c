@@ -136,6 +136,8 @@ const struct notification *notification_find_lead(const struct notification *n, 
         return lead;
 }
 
+#define UTF8_CHARACTER_MAX 4
+
 static void write_summary(FILE *to, const struct notification *n, size_t count, const char *impact)
 {
         const struct notification *lead = notification_find_lead(n, count);
@@ -145,7 +147,12 @@ static void write_summary(FILE *to, const struct notification *n, size_t count, 
                 fprintf(to, "%s: ", config_alert_event_name(lead->event));
         else if (rank_in_message(lead, n, count) == RANK_ENDED_FAILURE)
                 fputs("recovered: ", to);
-        fputs(lead->summary, to);
+        /* A summary without room for another character may have been cut within a word. */
+        const char *last_space = strrchr(lead->summary, ' ');
+        if (last_space && strlen(lead->summary) + UTF8_CHARACTER_MAX >= sizeof(lead->summary))
+                fprintf(to, "%.*s ...", (int)(last_space - lead->summary), lead->summary);
+        else
+                fputs(lead->summary, to);
         for (size_t i = 0; i < count; i++)
                 more += n[i].incident != lead->incident && n[i].event & (ALERT_DOWN | ALERT_PROBLEM) &&
                         rank_in_message(&n[i], n, count) >= RANK_FAILURE;

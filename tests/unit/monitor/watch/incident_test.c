@@ -119,6 +119,17 @@ static void subject_names_the_worst_failure_that_has_not_ended(void **state)
         expect_subject(n, 4, "[shop] alpha is offline (and 1 more); web runs on beta");
 }
 
+static void a_long_subject_ends_with_a_whole_word(void **state)
+{
+        struct notification n = {.event = ALERT_DOWN};
+        char expected[256];
+
+        text_format(n.summary, sizeof(n.summary), "%0*d is unreachable", INCIDENT_SUMMARY_SIZE - 10, 0);
+        text_format(expected, sizeof(expected), "[shop] %0*d is ...; web runs on beta",
+                    INCIDENT_SUMMARY_SIZE - 10, 0);
+        expect_subject(&n, 1, expected);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -127,6 +138,7 @@ int main(void)
                 cmocka_unit_test(notifications_of_both_formats_are_read),
                 cmocka_unit_test(a_long_text_arrives_whole),
                 cmocka_unit_test(subject_names_the_worst_failure_that_has_not_ended),
+                cmocka_unit_test(a_long_subject_ends_with_a_whole_word),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
