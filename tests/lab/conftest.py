@@ -6,6 +6,7 @@
     servers   the same as `cluster`, on machines with a real systemd where haven is installed (lab/server.py)
     prober    a function that starts a prober: prober(address)
     post      a machine with a mail server that keeps every mail (lab/post.py)
+    switch    a power switch for fencing (lab/switch.py)
 
 Whatever a test leaves running, and however it ends, is gone after it. The addresses of a haven cluster are guarded:
 a second holder fails the test, unless it asked for an allowance."""
@@ -18,6 +19,7 @@ from lab.fixtures import lab, pytest_addoption, pytest_configure
 from lab.haven import CALM, Cluster
 from lab.post import Post
 from lab.server import Servers
+from lab.switch import Switch
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -81,3 +83,10 @@ def post(lab):
     p = Post(lab)
     p.start()
     return p
+
+
+@pytest.fixture
+def switch(lab):
+    s = Switch(lab)
+    yield s
+    s.end()

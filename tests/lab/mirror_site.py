@@ -127,6 +127,11 @@ class Site:
 
         wait_for(lambda: not found(), PATIENCE, lambda: "\n".join(["the trees are identical", self.texts(), *found()[:20]]), 0.3)
 
+    def settle(self, primary="alpha"):
+        """Waits until the replicas have the primary's files, and the status says so."""
+        self.wait_alike(primary)
+        self.wait_replicated(primary, time.monotonic())
+
     def wait_replicated(self, primary, moment, unless=lambda: False):
         """Waits until the status says that all replicas have the changes up to `moment` (time.monotonic()).
 

@@ -5,7 +5,7 @@ from lab.haven import group_text, process_text
 from lab.health import wait_healthy, wait_problem
 from lab.probe import ECHO_PORT
 
-from test_web import PAGE, browser, let_others_in  # noqa: F401
+from test_web import PAGE, browser  # noqa: F401
 
 DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs")
 NODES = ["web1", "web2", "web3"]
@@ -37,7 +37,7 @@ def test_take_screenshots(lab, cluster, browser):  # noqa: F811
     for name in NODES:
         c.configure(name, c.text.replace("cluster lab", "cluster shop"))
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     wait_healthy(c)
 
     page = browser(client)

@@ -14,7 +14,7 @@ from lab.health import problems, wait_healthy, wait_problem
 from lab.server import SLEEP
 from lab.tools import tool
 
-from test_filesystem import disk, switch  # noqa: F401
+from test_filesystem import disk  # noqa: F401
 from test_services import SHUTDOWN
 from test_unfence import shared, storage  # noqa: F401
 

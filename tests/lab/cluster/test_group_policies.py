@@ -21,23 +21,11 @@ def group(name, settings):
 
 def pids(c, node, name):
     """The processes of that group on the node."""
-    found = []
-    for pid in c.machine(node).pids("lab-echo"):
-        try:
-            with open("/proc/%d/cmdline" % pid, "rb") as f:
-                if b"%d" % PORTS[name] in f.read().split(b"\0"):
-                    found.append(pid)
-        except OSError:
-            pass
-    return found
+    return c.machine(node).pids("lab-echo", str(PORTS[name]))
 
 
 def kill(c, node, name):
     c.machine(node).kill(wait_for(lambda: pids(c, node, name), 30, "%s runs on %s" % (name, node)), signal.SIGKILL)
-
-
-def state(c, name):
-    return next(g for g in c.running()[0].status()["groups"] if g["name"] == name)
 
 
 def test_a_dependent_restarts_with_its_provider(cluster):
@@ -87,7 +75,7 @@ def test_each_action_after_a_failure(cluster):
     assert "on-failure = stop" in wait_problem(c, "group-failed", group="stop")["cause"]
     assert "on-failure = block" in wait_problem(c, "group-failed", group="block")["cause"]
     wait_problem(c, "resource-failed", group="ignore")
-    assert (state(c, "block")["node"], state(c, "ignore")["node"]) == ("alpha", "alpha")
+    assert (c.group_status("block")["node"], c.group_status("ignore")["node"]) == ("alpha", "alpha")
     assert not [(node, action) for node in c.nodes for action in ("stop", "block", "ignore") if pids(c, node, action)]
     for action in ("stop", "block"):
         c.haven("clear", action)

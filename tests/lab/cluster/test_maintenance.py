@@ -22,15 +22,7 @@ def group(name, processes, settings="nodes = {alpha, beta}"):
 
 
 def pids(c, node, name):
-    found = []
-    for pid in c.machine(node).pids("lab-echo"):
-        try:
-            with open("/proc/%d/cmdline" % pid, "rb") as f:
-                if b"%d" % PORTS[name] in f.read().split(b"\0"):
-                    found.append(pid)
-        except OSError:
-            pass
-    return found
+    return c.machine(node).pids("lab-echo", str(PORTS[name]))
 
 
 def kill(c, node, name):
@@ -60,10 +52,6 @@ def refusal(c, *words):
     return done.stderr
 
 
-def state(c, name):
-    return next(g for g in c.running()[0].status()["groups"] if g["name"] == name)
-
-
 def test_maintenance_of_a_group(cluster):
     c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"]), group("mail", ["other"])])
     c.start()
@@ -71,7 +59,7 @@ def test_maintenance_of_a_group(cluster):
     c.haven("maintenance", "group", "app", "on", "1h", "new version", node="beta")
     assert "haven maintenance group app off" in wait_problem(c, "maintenance", group="app")["remedy"]
     wait_for(lambda: "in maintenance (new version, by " in c.haven("status", node="alpha").stdout, 30, "alpha shows the comment")
-    assert (state(c, "app")["maintenance"], state(c, "app")["survives"], "maintenance" in state(c, "mail")) == ("group", False, False)
+    assert (c.group_status("app")["maintenance"], c.group_status("app")["survives"], "maintenance" in c.group_status("mail")) == ("group", False, False)
     stays_down(c, "alpha", "first")
     recovers(c, "alpha", "other")
     assert "app is in maintenance" in refusal(c, "move", "app", "beta")
@@ -101,7 +89,7 @@ def test_maintenance_of_a_node(cluster):
     c.haven("maintenance", "node", "alpha", "on")
     wait_problem(c, "maintenance", node="alpha")
     assert "haven maintenance node alpha off" in c.haven("status", node="gamma").stdout
-    assert (state(c, "app")["maintenance"], state(c, "mail")["failover_node"]) == ("node", "gamma")
+    assert (c.group_status("app")["maintenance"], c.group_status("mail")["failover_node"]) == ("node", "gamma")
     stays_down(c, "alpha", "first")
     recovers(c, "beta", "other")
     assert "in maintenance" in refusal(c, "move", "mail", "alpha")
@@ -148,7 +136,7 @@ def test_a_check_that_is_still_down_counts_after_maintenance(cluster, scope):
     c.haven("maintenance", *scope, "on", node="alpha")
     c.machine("alpha").run("touch", "/run/broken")
     wait_problem(c, "group-check-down", group="app")
-    assert state(c, "app")["node"] == "alpha"
+    assert c.group_status("app")["node"] == "alpha"
     c.haven("maintenance", *scope, "off")
     c.wait_group("app", "beta")
 
@@ -174,7 +162,7 @@ def test_initial_state(cluster, lab, tmp_path):
     c.wait_group("mail", "alpha")
     wait_problem(c, "maintenance", group="legacy")
     assert [p["code"] for p in c["alpha"].status()["problems"]] == ["maintenance"]
-    assert "initial-state" in state(c, "app")["text"] and state(c, "legacy")["code"] == "in-maintenance"
+    assert "initial-state" in c.group_status("app")["text"] and c.group_status("legacy")["code"] == "in-maintenance"
     assert running() == ["beta"] and c.machine("beta").holds(address) and not pids(c, "alpha", "first")
 
     c.haven("start", "app")

@@ -8,10 +8,6 @@ from lab import now, wait_for
 from lab.haven import CALM, OWN
 
 
-def epochs(c):
-    return {g["name"]: (g["node"], g["epoch"]) for g in c.running()[0].status()["groups"]}
-
-
 def with_timing(text, heartbeat, dead):
     """The file with another heartbeat and dead."""
     text = re.sub(r"(?m)^ *(heartbeat|dead|profile) *=.*\n", "", text)
@@ -33,14 +29,14 @@ def test_dead_changes_while_everything_runs(cluster, prober):
     client = prober(c.address)
     client.wait_answer()
     c.wait_quiet(client, 0.3)
-    before, held = now(), epochs(c)
+    before, held = now(), c.epochs()
     for heartbeat, dead in (("100ms", "3s"), ("50ms", "1500ms"), ("100ms", "4s"), ("50ms", "2s")):
         c.reconfigure(with_timing(c.text, heartbeat, dead))
         for node in c.nodes.values():
             node.haven("reload")
         wait_timing(c, "heartbeat %s, dead %s" % (heartbeat, dead))
     end = c.wait_quiet(client, 0.3)
-    assert epochs(c) == held
+    assert c.epochs() == held
     assert c.watcher.none_held(c.address, before, end) == 0
     assert client.noticed(before, end) == []
 
@@ -68,7 +64,7 @@ def test_a_change_waits_for_a_node_that_is_not_there(pair):
 
 def test_what_cannot_change_live_is_refused_with_the_way_to_do_it(pair):
     c = pair()
-    held = epochs(c)
+    held = c.epochs()
     c.configure("alpha", c.text.replace("cluster lab {\n", "cluster lab {\n    port = 7000\n", 1))
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1
@@ -77,14 +73,14 @@ def test_what_cannot_change_live_is_refused_with_the_way_to_do_it(pair):
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1
     assert "cannot remove node beta while it is online; stop havend there first" in refused.stderr
-    assert epochs(c) == held
+    assert c.epochs() == held
 
 
 @pytest.mark.timing
 def test_a_nodes_own_address_changes_while_everything_runs(pair, prober):
     """First on a node with a second cable; then on all, where the new network is the only one that stays."""
     c = pair()  # each time another core has to be there within the lease
-    client, held = prober(c.address), epochs(c)
+    client, held = prober(c.address), c.epochs()
     client.wait_answer("alpha")
     begin = now()
 
@@ -118,7 +114,7 @@ def test_a_nodes_own_address_changes_while_everything_runs(pair, prober):
     refused = c["alpha"].haven("reload", check=False)
     assert refused.returncode == 1 and "node beta: this change affects every working link" in refused.stderr
     assert "planned restart" in c["alpha"].log() and "ended unexpectedly" not in c["alpha"].log()
-    assert epochs(c) == held
+    assert c.epochs() == held
     assert client.outage(begin, now()) < 0.5
 
 
@@ -145,7 +141,7 @@ def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, pro
     client = prober(c.address)
     client.wait_answer()
     c.wait_quiet(client, 0.3)
-    before, held = now(), epochs(c)
+    before, held = now(), c.epochs()
 
     c.nodes["alpha"] = late
     c.reconfigure(whole)
@@ -154,7 +150,7 @@ def test_a_node_is_added_and_one_is_taken_out_while_everything_runs(cluster, pro
         c[name].haven("reload")
     wait_for(lambda: told(c, "alpha", "is now a voting member"), 20, "alpha's vote")
     end = c.wait_quiet(client, 0.3)
-    assert epochs(c) == held
+    assert c.epochs() == held
     assert client.noticed(before, end) == []
 
     # the leader leaves in order, and is taken out

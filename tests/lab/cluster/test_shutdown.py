@@ -1,7 +1,6 @@
 """An orderly shutdown gives the resources their time and their storage."""
 from lab import wait_for
 
-from test_filesystem import switch  # noqa: F401
 from test_resource_safety import agent_pair, sh  # noqa: F401
 from test_services import SHUTDOWN
 

@@ -54,10 +54,6 @@ def installed(cluster):
     return make
 
 
-def epochs(c):
-    return {g["name"]: (g["node"], g["epoch"]) for g in c.running()[0].status()["groups"]}
-
-
 def me(node):
     return next(n for n in (node.status() or {"nodes": []})["nodes"] if n["self"])
 
@@ -82,12 +78,12 @@ class Watched:
         self.c, self.client = c, prober(c.address)
         self.client.wait_answer()
         c.wait_quiet(self.client, 0.3)
-        self.before, self.held, self.owner = now(), epochs(c), c.owner()
+        self.before, self.held, self.owner = now(), c.epochs(), c.owner()
         self.echo = c.machine(self.owner).pids("lab-echo")
 
     def nothing_happened(self):
         end = self.c.wait_quiet(self.client, 0.3)
-        assert epochs(self.c) == self.held
+        assert self.c.epochs() == self.held
         assert self.c.machine(self.owner).pids("lab-echo") == self.echo, "the service runs on"
         assert self.c.watcher.none_held(self.c.address, self.before, end) == 0
         assert self.client.noticed(self.before, end) == []

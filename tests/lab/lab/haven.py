@@ -379,6 +379,18 @@ class Cluster:
         wait_for(quiet, timeout, "%g s without a lost request" % seconds)
         return now() - LATE
 
+    def group_status(self, name):
+        return next(g for g in self.running()[0].status()["groups"] if g["name"] == name)
+
+    def epochs(self):
+        """The node and the epoch of each group. They stay the same as long as no group moves."""
+        return {g["name"]: (g["node"], g["epoch"]) for g in self.running()[0].status()["groups"]}
+
+    def let_others_in(self):
+        """Lets other users than root enter the run directories, as they can enter /run/haven."""
+        for directory in (self.lab.directory, *(m.directory for m in self.machines())):
+            os.chmod(directory, 0o755)
+
     def owner(self, group="web"):
         """As the first running node has it; None if nobody."""
         for node in self.running():

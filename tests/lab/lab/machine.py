@@ -239,9 +239,16 @@ class Machine:
                 born[int(entry)] = int(stat[19])
         return dict(sorted(found.items(), key=lambda process: born[process[0]]))
 
-    def pids(self, program):
+    def pids(self, program, argument=None):
         """Pids of the running processes whose executable is called `program`, the oldest first."""
-        return [pid for pid, (_, name, _) in self.processes().items() if name == program]
+        def has_argument(pid):
+            try:
+                with open("/proc/%d/cmdline" % pid, "rb") as f:
+                    return argument.encode() in f.read().split(b"\0")
+            except OSError:
+                return False
+
+        return [pid for pid, (_, name, _) in self.processes().items() if name == program and (not argument or has_argument(pid))]
 
     def kill(self, pids, number=signal.SIGKILL):
         """Sends the signal to all of them at once; with SIGKILL, returns when they are gone: they stand still before

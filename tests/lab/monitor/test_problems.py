@@ -11,7 +11,7 @@ from lab.health import wait_healthy, wait_problem
 from lab.probe import start_echo
 from lab.tools import run
 from lab.watched import CHECK, WEB, leader, lines
-from test_web import PAGE, fetch, let_others_in
+from test_web import PAGE, fetch
 
 ALERTS = """
 web { address = {127.0.0.1} }
@@ -45,7 +45,7 @@ def metrics(c, name):
 def test_a_problem_is_reported_everywhere_and_alerted_once(lab, cluster, alerts):
     c = cluster(nodes=3, arbiter="none", extra=ALERTS % {"directory": lab.directory})
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     wait_healthy(c)
     assert health(c, "beta") == (0, [])
     assert 'haven_health{state="ok"} 1\n' in metrics(c, "beta")
@@ -112,7 +112,7 @@ def test_the_dashboard_shows_a_problem_that_only_another_node_can_see(lab, clust
     client = lab.add_client()
     c = cluster(extra="web { address = {10.77.0.1}  trusted = %s }\n" % client.address["front"], links={"beta": check_of(client)})
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     wait_for(lambda: fetch(client, PAGE % "10.77.0.1" + "node")[0] == 200, 30, "haven-web")
     problem = wait_problem(c, "node-check-down", node="beta")
     page = Browser(client)

@@ -14,7 +14,7 @@ from lab.tools import tool
 from lab.watched import CHECK, WEB
 
 from test_alerts import HOOK
-from test_web import fetch, let_others_in
+from test_web import fetch
 
 pytestmark = pytest.mark.memory
 LOCAL = "http://127.0.0.1:6942"
@@ -176,7 +176,7 @@ def test_a_reload_removes_a_failed_watch_while_problems_are_due_for_collection(l
 def test_a_failed_web_server_is_a_problem_and_is_restarted(cluster):
     c = cluster(extra="web { }\n")
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     wait_healthy(c)
     c["beta"].freeze("haven-web")
     for _ in range(2):
@@ -201,7 +201,7 @@ def test_a_failed_web_server_is_a_problem_and_is_restarted(cluster):
 def test_health_checks_are_answered_while_havend_hangs_or_restarts(cluster):
     c = cluster(extra="web { }\n", timing=NO_DEATH)
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     alpha, beta = c.machine("alpha"), c.machine("beta")
     wait_answer(beta, "/node", 200)
     core = c["beta"].freeze("core")
@@ -228,7 +228,7 @@ def test_health_checks_are_answered_while_havend_hangs_or_restarts(cluster):
 
 def test_only_a_current_replica_with_a_quorum_is_offered_for_reading(lab):
     c = databases_haven.make_cluster(lab, "postgresql", 3, timing=CALM, extra="web { }\n")
-    let_others_in(c)
+    c.let_others_in()
     c.start(timeout=120)
     primary = c.machine(c.owner("shop"))
     replica, other = [m for m in c.machines() if m is not primary]

@@ -46,10 +46,6 @@ def with_keys(c):
     return keys
 
 
-def epochs(c):
-    return {g["name"]: (g["node"], g["epoch"]) for g in c.running()[0].status()["groups"]}
-
-
 STEPS = ((1, 2), (2, 1), (2,))
 
 
@@ -78,10 +74,10 @@ def test_the_key_of_a_running_pair_is_changed_and_nobody_is_missed(cluster, prob
     c.start()
     client = prober(c.address)
     client.wait_answer()
-    begin, held = c.wait_quiet(client, 0.3), epochs(c)
+    begin, held = c.wait_quiet(client, 0.3), c.epochs()
     change(c, keys)
     end = c.wait_quiet(client, 1)
-    assert epochs(c) == held and client.noticed(begin, end) == []
+    assert c.epochs() == held and client.noticed(begin, end) == []
     nothing_was_lost(c, begin)
     assert "no difference" in c["alpha"].haven("reload").stdout
 
@@ -163,7 +159,7 @@ def test_a_key_that_the_others_do_not_seal_with_is_refused_while_they_are_heard(
     c = cluster(arbiter="none", service="process")
     keys = with_keys(c)
     c.start()
-    begin, held = now(), epochs(c)
+    begin, held = now(), c.epochs()
     keys.give("beta", 2)
     refused = c["beta"].haven("reload", check=False)
     assert refused.returncode == 1 and "nothing was changed" in refused.stderr, refused
@@ -171,7 +167,7 @@ def test_a_key_that_the_others_do_not_seal_with_is_refused_while_they_are_heard(
     assert "as a second line on all nodes" in refused.stderr, refused
     wait_for(lambda: now() > begin + 4, 10, "both to have missed each other, if they did")
     c.wait_well()
-    assert epochs(c) == held
+    assert c.epochs() == held
     nothing_was_lost(c, begin)
     # who is off gets it before it starts
     c["alpha"].stop()

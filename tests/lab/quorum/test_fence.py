@@ -5,16 +5,8 @@ import pytest
 
 from lab import now, wait_for
 from lab.haven import group_text, process_text
-from lab.switch import Switch
 
 pytestmark = pytest.mark.memory
-
-
-@pytest.fixture
-def switch(lab):
-    s = Switch(lab)
-    yield s
-    s.end()
 
 
 @pytest.fixture

@@ -10,7 +10,6 @@ import sys
 import pytest
 
 from lab import wait_for
-from lab.switch import Switch
 from lab.tools import ROOT, run
 
 from test_changeover import unit_of_debian
@@ -36,13 +35,6 @@ Type=notify
 ExecStart=/usr/sbin/mariadbd --no-defaults --user=mysql --datadir=/data/mysql --socket=/data/mysql/socket --skip-grant-tables \
  --innodb-log-file-size=4M --skip-name-resolve
 """
-
-
-@pytest.fixture
-def switch(lab):
-    s = Switch(lab)
-    yield s
-    s.end()
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ import subprocess
 import pytest
 
 from lab import wait_for
-from lab.switch import Switch
 from lab.tools import run
 
 from test_ocf import told
@@ -24,13 +23,6 @@ LARGE = GROUP.replace("device = /var/disk", "device = /var/disk  stop-timeout = 
 
 def losetup(*words):
     return subprocess.run(["losetup", *words], capture_output=True, text=True, check=False)
-
-
-@pytest.fixture
-def switch(lab):
-    s = Switch(lab)
-    yield s
-    s.end()
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ import shutil
 import pytest
 
 from lab import wait_for
-from lab.switch import Switch
 from lab.tools import run
 
 from agents import PG_BIN
@@ -68,13 +67,6 @@ for i in $(seq 300); do $ask "select 1" >/dev/null 2>&1 && break; sleep 0.1; don
 $ask "grant all on *.* to copy@'%' identified by 'copy'; grant all on *.* to copy@localhost identified by 'copy'"
 $ask "set global gtid_slave_pos=@@gtid_binlog_pos; shutdown"
 wait"""
-
-
-@pytest.fixture
-def switch(lab):
-    s = Switch(lab)
-    yield s
-    s.end()
 
 
 @pytest.fixture

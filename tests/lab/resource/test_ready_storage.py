@@ -17,9 +17,8 @@ from lab.watched import quiet_for
 from mirror_site import WWW, Site
 from test_copies import DATA, HOME, Copies
 from test_gluster import BRICK, GROUP, PATIENCE, PLACE, PREPARE, wait_mounted
-from test_mirror_losses import BUSY, service, settle
+from test_mirror_losses import BUSY, service
 from test_ready_monitoring import wait_answer
-from test_web import let_others_in
 
 DISKS = ["missing", "protected", "unreadable", "blank", "file", "busy"]
 VFS_MODULES = glob.glob("/usr/lib*/ganesha/libfsalvfs.so") + glob.glob("/usr/lib/*/ganesha/libfsalvfs.so")
@@ -242,7 +241,7 @@ def test_a_mirror_has_a_busy_file_and_a_hung_helper(cluster):
     s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s")
     c = s.c
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
-    settle(s)
+    s.settle()
     wait_healthy(c)
     writer = c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
     helper = c.machine("gamma").pids("haven-mirror")
@@ -261,7 +260,7 @@ def test_a_replica_that_lacks_only_a_busy_file_allows_a_switchover(lab, cluster)
     waits = "import os, time\nwhile not os.path.exists('%s/begin'):\n    time.sleep(0.1)\n" % WWW
     s = Site(cluster, settings="loss = 1s  receivers = edge", resources=service(lab, waits + BUSY, "shop.db"))
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
-    settle(s)
+    s.settle()
     s.sh("alpha", "touch begin")
     wait_problem(s.c, "mirror-replica-ineligible", node="beta")
     assert "edge" in wait_problem(s.c, "mirror-receiver-disconnected", node="alpha")["cause"]
@@ -283,7 +282,7 @@ def test_a_mirror_that_waits_for_its_first_start_has_not_stalled(servers):
 def test_a_mirror_within_its_loss_limit_warns_of_a_busy_file(cluster):
     s = Site(cluster, settings="loss = 10m")
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
-    settle(s)
+    s.settle()
     wait_healthy(s.c)
     writer = s.c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
     assert "shop.db" in wait_problem(s.c, "mirror-replication-stalled", node="beta")["cause"]
@@ -337,7 +336,7 @@ def test_postgresql_reports_its_local_faults(lab, cluster):
 def test_mariadb_reports_its_lag_and_its_local_faults(lab, cluster):
     import pymysql
     d = Copies(lab, cluster, 2, engine="mariadb")
-    let_others_in(d.c)
+    d.c.let_others_in()
     for name in d.names:
         sh(d.c, name, FILTERING_SERVER)
     d.start(data=(), text=lambda d: d.c.text + "web { }\n")

@@ -6,7 +6,7 @@ import pytest
 from lab import wait_for
 from lab.switch import Switch
 
-from test_filesystem import disk, switch  # noqa: F401
+from test_filesystem import disk  # noqa: F401
 
 # Its state is a file in /run/thing. There, ACTION.exit replaces an action with an exit status. If the file "needs" exists, the
 # resource ends with the process that locks "daemon", and every action fails without that process.

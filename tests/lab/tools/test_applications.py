@@ -23,12 +23,6 @@ def ask(c, node, *words, **named):
     return c.machine(node).run(haven_program(), "-s", c[node].socket, *words, check=False, **named)
 
 
-def let_others_in(c):
-    """To the run directories, as to /run/haven: the lab keeps its own for root."""
-    for directory in (c.lab.directory, *(m.directory for m in c.machines())):
-        os.chmod(directory, 0o755)
-
-
 def active(c, node, group="web"):
     return ask(c, node, "active", group).returncode
 
@@ -92,7 +86,7 @@ def test_who_may_look_looks_and_who_may_order_is_on_record(cluster):
     for name in c.nodes:
         c.configure(name)
     c.start()
-    let_others_in(c)
+    c.let_others_in()
 
     def as_user(uid, gid, *words):
         return c.machine("alpha").run("setpriv", "--reuid", uid, "--regid", gid, "--clear-groups", haven_program(), "-s",
@@ -124,7 +118,7 @@ def test_an_application_that_falls_silent_is_started_anew(cluster):
     c.text = c.text.replace("group web {", "group web {\n    process app { command = %s }\n"
                             "    check heartbeat { path = %s  age = 500ms  interval = 200ms }" % (app, alive))
     c.configure("alpha")
-    let_others_in(c)
+    c.let_others_in()
     c.start()
     wait_for(lambda: os.path.exists(starts) and os.path.getsize(starts) > 1, 30, "it to be started anew")
     wait_for(lambda: any(e["kind"] == "check-down" and "overdue" in e["text"] for e in c["alpha"].events()), 30, "it is said why")
@@ -169,7 +163,7 @@ def test_balancers_and_monitoring_ask_over_http(cluster):
     c = cluster(extra="web { address = {127.0.0.1, 10.77.0.1, 10.77.0.2}  hosts = ha.example.org  trusted = 10.77.0.2 }\n",
                 timing=NO_DEATH)
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     alpha, beta = c.machine("alpha"), c.machine("beta")
     here, there = "http://127.0.0.1:6942", "http://10.77.0.1:6942"
     wait_for(lambda: fetch(alpha, here + "/node")[0] == 200, 10, "haven-web to answer")
@@ -198,7 +192,7 @@ def test_balancers_and_monitoring_ask_over_http(cluster):
 def test_clumsy_clients_do_not_reach_the_core(cluster):
     c = cluster(extra="web { }\n", timing=NO_DEATH)
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     alpha = c.machine("alpha")
     wait_for(lambda: fetch(alpha, "http://127.0.0.1:6942/node")[0] == 200, 10, "haven-web to answer")
     core, web = c["alpha"].pid("core"), alpha.pids("haven-web")[0]

@@ -6,7 +6,7 @@ import shutil
 from lab import now, wait_for
 from lab.haven import haven_program, run
 from lab.witness import Witness
-from test_keys import Keys, epochs
+from test_keys import Keys
 
 
 def for_each(c):
@@ -25,7 +25,7 @@ def pass_time(seconds):
 
 
 def nobody_was_missed(c, begin, held):
-    assert epochs(c) == held
+    assert c.epochs() == held
     for node in c.running():
         assert not [e for e in node.events() if e["kind"] == "node-down"], node.events()
     assert c.watcher.none_held(c.address, begin, now()) == 0
@@ -35,7 +35,7 @@ def test_in_every_order_and_with_time_between(cluster):
     c = cluster(nodes=3, arbiter="none", service="process")
     path = for_each(c)
     c.start()
-    begin, held = now(), epochs(c)
+    begin, held = now(), c.epochs()
     for order in itertools.permutations(c.nodes):
         for _ in range(3 if order[0] == "alpha" else 0):
             run(haven_program(), "keygen", "--rotate", path[order[0]])
@@ -54,7 +54,7 @@ def test_the_new_key_comes_first_on_one_node_and_the_others_know_it_not(cluster)
     c = cluster(arbiter="none", service="process")
     path = for_each(c)
     c.start()
-    begin, held = now(), epochs(c)
+    begin, held = now(), c.epochs()
     for _ in range(2):  # two steps at once
         run(haven_program(), "keygen", "--rotate", path["beta"])
     assert "now encrypting with key 2; key 1 is also accepted" in c["beta"].haven("reload").stdout

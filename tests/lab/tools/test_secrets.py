@@ -9,7 +9,7 @@ import tarfile
 
 from lab import wait_for
 from lab.haven import CALM, haven_program
-from test_web import fetch, let_others_in
+from test_web import fetch
 
 SOURCE = os.path.join(os.path.dirname(__file__), "../../../src")
 # Each @name@ becomes a secret of its own, and so a failure names the setting that has leaked.
@@ -210,7 +210,7 @@ def start(lab, cluster):
         node.machine.serve("servers", sys.executable, "-c", SERVERS)
         node.wrap = ["env", "OCF_ROOT=%s/ocf" % lab.directory, "HAVEN_CONFIG=" + c.config_path(node.name)]
     c.start(wait=False)
-    let_others_in(c)
+    c.let_others_in()
     return c
 
 

@@ -15,12 +15,6 @@ from lab.tools import run
 PAGE = "http://%s:6942/"
 
 
-def let_others_in(c):
-    """To the run directories, as to /run/haven: the lab keeps its own for root."""
-    for directory in (c.lab.directory, *(m.directory for m in c.machines())):
-        os.chmod(directory, 0o755)
-
-
 def fetch(machine, url, *options):
     """(status, body)"""
     done = machine.run("curl", "-gksS", "-m", "30", "-w", "\n%{http_code}", *options, url, check=False)
@@ -37,7 +31,7 @@ def web(cluster):
         more = named.pop("extra", "")
         c = cluster(extra=text % (client.address["front"], words) + more, **named)
         c.start()
-        let_others_in(c)
+        c.let_others_in()
         for machine in c.machines():
             wait_for(lambda m=machine: fetch(m, "http://127.0.0.1:6942/node")[0] == 200, 30, "haven-web to answer")
         return c
@@ -108,7 +102,7 @@ def test_who_has_logged_in_orders_and_nobody_else(lab, cluster):
     certificate(c)
     set_password(c, "correct horse")
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     beta, secure = c.machine("beta"), "https://10.77.0.1:6943"
     own = ["-H", "X-Haven: page", "-b", directory + "/jar", "-c", directory + "/jar"]
     move = ["-d", '{"command": "move", "group": "web", "node": "beta"}']
@@ -148,7 +142,7 @@ def test_an_operator_logs_in_and_moves_a_group_in_the_browser(lab, cluster, brow
     certificate(c)
     set_password(c, "correct horse")
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     client, secure = lab.add_client(), "https://10.77.0.1:6943/"
     wait_for(lambda: fetch(client, secure)[0] == 200, 30, "the dashboard over TLS")
     page = browser(client).open(secure)
@@ -181,7 +175,7 @@ def test_a_login_outlives_reloads_and_another_core(lab, cluster):
     certificate(c)
     set_password(c, "correct horse")
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     alpha, secure, jar = c["alpha"], "https://10.77.0.1:6943", directory + "/jar"
     own = ["-H", "X-Haven: page", "-b", jar, "-c", jar]
 

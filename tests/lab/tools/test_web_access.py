@@ -8,7 +8,7 @@ import pytest
 
 from lab import wait_for
 from lab.haven import NO_DEATH, haven_program
-from test_web import ON, browser, certificate, fetch, let_others_in  # noqa: F401
+from test_web import ON, browser, certificate, fetch  # noqa: F401
 
 DIRECT, SECURE, PROXY = "http://10.77.0.1:6942", "https://10.77.0.1:6943", "https://10.77.0.1:8443"
 GUIDE = os.path.join(os.path.dirname(__file__), "../../../docs/dashboard.md")
@@ -35,7 +35,7 @@ def start(cluster, lab, settings):
     certificate(c)
     add_account(c, "password", "anna")
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     wait_for(lambda: fetch(c.machine("alpha"), DIRECT + "/node")[0] == 200, 30, "haven-web")
     return c
 

@@ -8,7 +8,7 @@ from lab.haven import CALM, group_text, haven_program
 from lab.probe import ECHO_PORT
 from lab.tools import run, tool
 from lab.witness import Witness
-from test_web import ON, browser, certificate, fetch, let_others_in, set_password  # noqa: F401
+from test_web import ON, browser, certificate, fetch, set_password  # noqa: F401
 
 SERVER = "10.77.0.200:%d" % ECHO_PORT
 DIRECTOR = """director shop { backend = nft
@@ -33,7 +33,7 @@ def start(lab, cluster):
     witness.serve("lab", c.key_path)
     witness.start()
     c.start()
-    let_others_in(c)
+    c.let_others_in()
     for name in c.nodes:
         c.machine(name).start("lock", haven_program(), "-s", c[name].socket, "lock", "--wait", "1h", "nightly", "--", "sleep", "1000")
         wait_for(lambda: c.machine("alpha").pids("sleep"), 30, "alpha holds the lock")
@@ -108,7 +108,7 @@ def test_the_dashboard_shows_the_checks_of_all_nodes(lab, cluster, browser):  # 
     group = group_text("web", ["beta", "alpha"], lab.floating(), "check file { name = hosts  path = /etc/passwd }", failback="manual")
     c = cluster(timing=CALM, extra="web { }\n", groups=[group],
                 links={"beta": "check file { name = flag  path = %s  penalty = 1  interval = 1s }" % flag})
-    let_others_in(c)
+    c.let_others_in()
     c.start()
     if c.owner() != "beta":
         c.move_when_fit("web", "beta")

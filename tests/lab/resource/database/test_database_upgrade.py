@@ -5,7 +5,7 @@ import os
 import pytest
 
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
-from test_upgrade import epochs, install, programs, release, restart
+from test_upgrade import install, programs, release, restart
 
 RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_4F085434_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}  # where each build has its programs
 pytestmark = pytest.mark.memory
@@ -34,14 +34,14 @@ def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine, variab
         site.start()
         site.wait_whole()
         primary = c[c.owner(GROUP)]
-        before = epochs(c), site.server(primary)
+        before = c.epochs(), site.server(primary)
         for node in sorted(c.nodes.values(), key=lambda n: n is primary):
             for name in programs():
                 install(node, name, release(name))
             restart(c, node)
             site.writer.main.wait_commit(timeout=60)
             site.wait_whole()
-        assert (epochs(c), site.server(primary)) == before, "the primary was neither moved nor restarted"
+        assert (c.epochs(), site.server(primary)) == before, "the primary was neither moved nor restarted"
         rows = site.check()
 
         with c.lab.replication_held(primary.machine):

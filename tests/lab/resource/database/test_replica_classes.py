@@ -15,7 +15,6 @@ from lab.health import DETECTION, problems, wait_cleared, wait_healthy, wait_pro
 from lab.tools import run
 
 from test_ready_monitoring import wait_answer
-from test_web import let_others_in
 
 pytestmark = pytest.mark.memory
 
@@ -34,7 +33,7 @@ class Database:
         request.node.haven_clusters = [self.c]
         self.plain = self.c.text
         self.configure(settings)
-        let_others_in(self.c)
+        self.c.let_others_in()
         self.c.start(timeout=120)
 
     def configure(self, settings):

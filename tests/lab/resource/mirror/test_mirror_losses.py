@@ -47,11 +47,6 @@ with open(sys.argv[1], "a", buffering=1) as log:
 """
 
 
-def settle(s, primary="alpha"):
-    s.wait_alike(primary)
-    s.wait_replicated(primary, time.monotonic())
-
-
 @pytest.mark.skipif(not shutil.which("mkfs.btrfs"), reason="btrfs-progs is not installed")
 def test_files_in_btrfs_subvolumes_keep_their_own_contents(lab, cluster):
     """Inode numbers repeat in each subvolume, and files that are written together have the same ctime."""
@@ -75,7 +70,7 @@ def test_files_in_btrfs_subvolumes_keep_their_own_contents(lab, cluster):
 def test_a_file_that_cannot_be_published_counts_as_lag(cluster):
     s = Site(cluster, settings="loss = 1s")
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
-    settle(s)
+    s.settle()
     s.c.machine("alpha").start("busy", "/usr/bin/python3", "-c", BUSY, WWW + "/shop.db")
     s.wait_text("beta", "exceeds the limit (setting loss = 1s); the primary has not read the latest changes to shop.db")
     assert s.lag("alpha") > 1
@@ -114,7 +109,7 @@ def test_a_file_that_the_service_keeps_rewriting_does_not_prevent_a_switchover(l
 def test_a_busy_file_whose_last_version_was_never_fetched_does_not_prevent_a_switchover(lab, cluster):
     waits = "import os, time\nwhile not os.path.exists('%s/begin'):\n    time.sleep(0.1)\n" % WWW
     s = Site(cluster, names=("alpha", "beta", "gamma"), settings="loss = 1s", resources=service(lab, waits + COUNTER, "shop.db"))
-    settle(s)
+    s.settle()
     s.c["beta"].stop()
     s.sh("alpha", "head -c 32M /dev/zero | tr '\\0' x >shop.db")
     wait_for(lambda: s.files("gamma") == s.files("alpha"), PATIENCE, "the primary has announced the file")
@@ -141,7 +136,7 @@ def test_a_growing_log_prevents_neither_switchover_nor_failover(lab, cluster):
 
 def test_haven_stop_does_not_wait_for_a_long_transfer(cluster):
     s = Site(cluster, settings="rate = 20K  loss = 10m  stop-timeout = 9s")
-    settle(s)
+    s.settle()
     s.sh("alpha", "head -c 30M /dev/urandom >upload")
     before = s.files("alpha")
     s.c.haven("stop", "site")
@@ -154,13 +149,13 @@ def test_haven_stop_does_not_wait_for_a_long_transfer(cluster):
 def test_a_switchover_takes_every_file_with_it(cluster):
     s = Site(cluster, settings="rate = 200K  loss = 10m  start-timeout = 4s  stop-timeout = 9s")
     s.sh("alpha", "ln index.html ../outside")
-    settle(s)
+    s.settle()
 
     # No event reports a write through a name outside the directory.
     s.sh("alpha", "echo more >>../outside")
     s.c.move_when_fit("site", "beta")
     assert s.sh("beta", "cat index.html") == "page\nmore\n"
-    settle(s, "beta")
+    s.settle("beta")
 
     # The backlog outlasts start-timeout. The primary serves without interruption, and the move ends.
     s.sh("beta", "head -c 3M /dev/urandom >upload; echo paid >order; sync -f .")
@@ -173,7 +168,7 @@ def test_a_switchover_takes_every_file_with_it(cluster):
     s.c.move_when_fit("site", "alpha")
     assert s.files("alpha") == before
     s.c.haven("clear", "site")
-    settle(s)
+    s.settle()
 
     # The backlog also outlasts stop-timeout. havend stops when the replica has it.
     s.sh("alpha", "head -c 3M /dev/urandom >upload; sync -f .")
@@ -182,7 +177,7 @@ def test_a_switchover_takes_every_file_with_it(cluster):
     s.c.wait_group("site", "beta", timeout=PATIENCE)
     assert s.files("beta") == before
     s.c["alpha"].start()
-    settle(s, "beta")
+    s.settle("beta")
 
     # The replica receives nothing at all. It does not take over, although its lag is within `loss`.
     frozen = s.c.machine("alpha").pids("haven-mirror")
@@ -201,11 +196,11 @@ def test_a_switchover_takes_every_file_with_it(cluster):
 @pytest.mark.parametrize("fs", ["ext4", "xfs"])
 def test_after_a_power_cut_of_all_nodes_the_complete_files_are_served(cluster, fs):
     s = Site(cluster, fs=fs)
-    settle(s)
+    s.settle()
 
     # Nothing is lost, so the last primary starts alone.
     s.sh("alpha", "echo synced >synced; sync -f .")
-    settle(s)
+    s.settle()
     s.c.power_cut_all()
     s.c.power_on("alpha")
     s.c.wait_group("site", "alpha", timeout=PATIENCE)
@@ -213,11 +208,11 @@ def test_after_a_power_cut_of_all_nodes_the_complete_files_are_served(cluster, f
 
     for primary, replica, first in (("alpha", "beta", "alpha"), ("beta", "alpha", "alpha")):
         # The journal has the names of the new files, but only the replica has their contents on disk.
-        settle(s, primary)
+        s.settle(primary)
         before = {}
         while not before or primary_has_synced(s, primary):
             s.sh(primary, "for i in $(seq 20); do head -c 9000 /dev/urandom >%s$i; done; echo x >other; sync other ." % primary)
-            settle(s, primary)
+            s.settle(primary)
             before = s.files(primary)
         s.c.power_cut_all()
         s.c.power_on(first)

@@ -28,11 +28,6 @@ with open(sys.argv[0] + ".log", "a", buffering=1) as log:
 """
 
 
-def settle(s, primary="alpha"):
-    s.wait_alike(primary)
-    s.wait_replicated(primary, time.monotonic())
-
-
 def wait_owner(s, node):
     s.c.wait_group("site", node, names=[n.name for n in s.c.running()], timeout=PATIENCE)
 
@@ -57,7 +52,7 @@ def follow_remedy(s, asked, node, option):
 
 def outdate_alpha(s):
     """beta takes over, receives a file and loses power too."""
-    settle(s)
+    s.settle()
     s.c.power_cut("alpha")
     wait_owner(s, "beta")
     s.sh("beta", "echo paid >order; sync -f .")
@@ -158,7 +153,7 @@ def test_writes_of_a_node_that_served_alone_are_not_given_up_silently(cluster):
 @pytest.mark.parametrize("both_write", [False, True])
 def test_writes_during_a_split_brain_are_kept(lab, cluster, both_write):
     s = Site(cluster)
-    settle(s)
+    s.settle()
     lab.partition([s.c.machine("alpha")], [s.c.machine("beta")])
     s.c.wait_group("site", "beta", names=["beta"], timeout=PATIENCE)
     s.sh("beta", "echo paid >order")
@@ -174,7 +169,7 @@ def test_writes_during_a_split_brain_are_kept(lab, cluster, both_write):
 
 def test_two_of_three_nodes_wait_for_the_last_primary(cluster):
     s = Site(cluster, names=("alpha", "beta", "gamma"), settings="start-wait = 0s")
-    settle(s)
+    s.settle()
     s.c.power_cut("alpha")
     wait_owner(s, "beta")
     s.c.power_cut("gamma")
@@ -209,7 +204,7 @@ def test_newer_files_are_kept_from_a_primary_of_an_earlier_release(cluster):
 
 def test_failure_timeout_is_not_replication_lag(cluster):
     s = Site(lambda *names, **more: cluster(*names, **more, timing={"dead": "10s"}))
-    settle(s)
+    s.settle()
     s.c.power_cut("alpha")
     wait_owner(s, "beta")
 
@@ -237,7 +232,7 @@ def test_replication_continues_on_the_second_link(lab, cluster, fault):
 @pytest.mark.parametrize("fault", ["shutdown", "read-only"])
 def test_group_leaves_a_failed_file_system(cluster, fault):
     s = Site(cluster)
-    settle(s)
+    s.settle()
     if fault == "shutdown":
         s.c.machine("alpha").lossy_disks[0].lose_unsynced()
     else:
@@ -290,7 +285,7 @@ def test_nodes_complete_two_mirrors_after_a_power_failure(cluster, crossed):
 def test_third_node_does_not_delay_a_switchover(cluster):
     """The stop would wait for gamma for longer than this test waits."""
     s = Site(cluster, names=("alpha", "beta", "gamma"), settings="stop-timeout = 1h  loss = 10m")
-    settle(s)
+    s.settle()
     s.c.machine("gamma").kill(s.c.machine("gamma").pids("haven-mirror"), signal.SIGSTOP)
     s.sh("alpha", "echo new >index.html")
     s.c.haven("move", "site", "beta", "--no-wait")
