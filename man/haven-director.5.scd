@@ -56,7 +56,8 @@ ldirectord file, or if its pool has one of these checks:
 check with another text or with status 503.
 
 The *quorum* of a virtual service is unrelated to that of the cluster. While the service is down, its *fallback* server receives the new
-connections, and the healthy servers finish their open ones.
+connections, and the healthy servers finish their open ones. After the recovery, the fallback server has 5 s to finish its own, except with
+UDP, *dh* and ldirectord files.
 
 # PERSISTENT AND UDP CLIENTS
 

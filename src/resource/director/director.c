@@ -143,7 +143,7 @@ static void run_work_between_tasks(struct director *d)
                 return;
         if (d->active)
                 director_run_fallback_commands(d);
-        farm_advance_slow_start(d->farm, d->now);
+        farm_advance(d->farm, d->now);
         d->backend->maintain_table(d);
 }
 
@@ -183,7 +183,7 @@ static void schedule_step_from(struct director *d, instant now)
         else if (director_maintains_table(d))
                 due = instant_min(
                         instant_min(due, d->backend->next_deadline ? d->backend->next_deadline(d) : due),
-                        instant_min(d->verify_due, farm_next_slow_start_deadline(d->farm, now)));
+                        instant_min(d->verify_due, farm_next_deadline(d->farm, now)));
         uv_idle_stop(d->idle_handle);
         uv_timer_stop(d->timer);
         if (instant_reached(now, due))

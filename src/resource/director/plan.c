@@ -242,6 +242,9 @@ static int add_server(struct plan_service *to, const struct config_pool *p, size
         return 0;
 }
 
+/* Long enough for a request in progress, and short because a client that reuses its connection gets error pages. */
+#define FALLBACK_DRAIN span_s(5)
+
 static int add_service(const struct config_director *d, const struct config_virtual_service *v,
                        bool pool_seen[static POOLS_MAX], struct director_plan *to)
 {
@@ -262,6 +265,10 @@ static int add_service(const struct config_director *d, const struct config_virt
         };
         if (v->has_fallback)
                 s->fallback = real_server_from_config(&v->fallback, &s->service.key);
+        /* A UDP client would stay with a server of weight 0, and dh would drop the packets that it assigns to it. */
+        if (v->has_fallback && s->service.key.protocol != IPPROTO_UDP &&
+            strcmp(s->service.scheduler, "dh") != 0)
+                s->fallback_drain = FALLBACK_DRAIN;
         /* IPVS cannot translate a packet from another host to a loopback address. */
         if (v->has_fallback && d->backend != BACKEND_NFT && !v->mark && s->fallback.forward == FORWARD_MASQ &&
             ip_is_loopback(&s->fallback.ip))

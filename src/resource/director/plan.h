@@ -56,6 +56,7 @@ struct plan_service {
         struct plan_server *server;
         bool has_fallback;
         struct real_server fallback; /* used while too few servers are healthy */
+        span fallback_drain;         /* how long the fallback server keeps its connections after that */
         enum plan_failure_action on_server_failure;
         span slow_start; /* time for a recovered server to reach its full weight; 0 disables slow start */
         unsigned quorum; /* the service is up with at least this many healthy servers */

@@ -102,6 +102,9 @@ struct farm_service {
         struct farm_server *server;
         bool up;
         bool changed;
+        /* When the fallback server leaves the table; zero if it has. INSTANT_NEVER until farm_advance() has seen
+         * that the service is up again. */
+        instant fallback_until;
 };
 
 /* Links a health check to a server of a service that depends on it. */
@@ -124,6 +127,7 @@ struct farm {
         struct check_binding *binding; /* sorted by check */
         struct server_index server_index;
         size_t slow_start_count;         /* number of servers in slow start */
+        instant fallback_due;            /* next run of remove_drained_fallbacks() */
         size_t queue_head, queue_length; /* head index and length of the queue in `changed_queue` */
         size_t *changed_queue;           /* queue of changed services; capacity: the number of services */
 };
@@ -262,6 +266,10 @@ static void update_service_up_state(struct farm *f, size_t service)
                 s->up = true;
         else if (n < p->quorum_down)
                 s->up = false;
+        if (!s->up && p->fallback_drain.us > 0)
+                s->fallback_until = INSTANT_NEVER;
+        else if (s->fallback_until.us == INSTANT_NEVER.us)
+                f->fallback_due = (instant){0};
 }
 
 struct farm *farm_new(const struct director_plan *plan)
@@ -272,6 +280,7 @@ struct farm *farm_new(const struct director_plan *plan)
         if (!f)
                 return NULL;
         f->plan = plan;
+        f->fallback_due = INSTANT_NEVER;
         f->service = calloc(plan->service_count + 1, sizeof(*f->service));
         f->check_state = calloc(plan->check_count + 1, sizeof(*f->check_state));
         f->weight_percent = malloc(plan->check_count + 1);
@@ -535,8 +544,28 @@ static span slow_start_interval(const struct plan_service *p, const struct plan_
         return span_max(SLOW_START_MIN_INTERVAL, span_us(p->slow_start.us / full));
 }
 
-void farm_advance_slow_start(struct farm *f, instant now)
+static void remove_drained_fallbacks(struct farm *f, instant now)
 {
+        f->fallback_due = INSTANT_NEVER;
+        for (size_t i = 0; i < f->plan->service_count; i++) {
+                struct farm_service *s = &f->service[i];
+                if (!s->up || !s->fallback_until.us)
+                        continue;
+                s->fallback_until =
+                        instant_min(s->fallback_until, instant_add(now, f->plan->service[i].fallback_drain));
+                if (instant_reached(now, s->fallback_until)) {
+                        s->fallback_until = (instant){0};
+                        mark_service_changed(f, i);
+                } else {
+                        f->fallback_due = instant_min(f->fallback_due, s->fallback_until);
+                }
+        }
+}
+
+void farm_advance(struct farm *f, instant now)
+{
+        if (instant_reached(now, f->fallback_due))
+                remove_drained_fallbacks(f, now);
         for (size_t i = 0; f->slow_start_count && i < f->plan->service_count; i++) {
                 const struct plan_service *p = &f->plan->service[i];
                 for (size_t j = 0; j < p->server_count && p->slow_start.us > 0; j++) {
@@ -550,9 +579,9 @@ void farm_advance_slow_start(struct farm *f, instant now)
         }
 }
 
-instant farm_next_slow_start_deadline(const struct farm *f, instant now)
+instant farm_next_deadline(const struct farm *f, instant now)
 {
-        instant due = INSTANT_NEVER;
+        instant due = f->fallback_due;
 
         for (size_t i = 0; f->slow_start_count && i < f->plan->service_count; i++) {
                 const struct plan_service *p = &f->plan->service[i];
@@ -613,6 +642,22 @@ static bool can_spare_reserves(const struct farm *f, size_t service, instant now
         return n > 0 && n >= p->quorum;
 }
 
+/* The fallback server can also be in the pool, but the table has one entry for each server. */
+static int add_fallback(struct virtual_service *s, struct real_server fallback, bool in_use)
+{
+        fallback.weight = in_use ? fallback.weight : 0;
+        int error = lb_service_add_server(s, &fallback);
+
+        for (size_t j = 0; !error && j + 1 < s->count; j++)
+                if (lb_server_compare(&s->server[j], &s->server[s->count - 1]) == 0) {
+                        s->count--;
+                        if (in_use)
+                                s->server[j] = s->server[s->count];
+                        break;
+                }
+        return error;
+}
+
 int farm_build_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service)
 {
         const struct plan_service *p = &f->plan->service[i];
@@ -637,8 +682,8 @@ int farm_build_service(const struct farm *f, size_t i, instant now, struct virtu
                                    : current_weight(f, p, &p->server[j], &s->server[j], now);
                 error = lb_service_add_server(ret_service, &r);
         }
-        if (!error && fallback)
-                error = lb_service_add_server(ret_service, &p->fallback);
+        if (!error && (fallback || s->fallback_until.us))
+                error = add_fallback(ret_service, p->fallback, fallback);
         if (error)
                 lb_service_free_servers(ret_service);
         else

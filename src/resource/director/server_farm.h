@@ -56,11 +56,10 @@ size_t farm_set_withdrawn(struct farm *f, const struct ip *ip, bool withdrawn, b
 /* Takes a server into or out of maintenance. A server in maintenance is down regardless of its checks.
  * Returns true if the setting changed. */
 bool farm_set_maintenance(struct farm *f, size_t service, size_t server, bool closed);
-/* Advances slow start: queues the affected services for a weight update, and ends slow starts that are
- * complete. */
-void farm_advance_slow_start(struct farm *f, instant now);
-/* Returns when farm_advance_slow_start() must be called next, or INSTANT_NEVER. */
-instant farm_next_slow_start_deadline(const struct farm *f, instant now);
+/* Advances slow starts and the draining of fallback servers, and queues the affected services. */
+void farm_advance(struct farm *f, instant now);
+/* Returns when farm_advance() must be called next, or INSTANT_NEVER. */
+instant farm_next_deadline(const struct farm *f, instant now);
 
 /* Dequeues the next service for which the result of farm_build_service() might have changed. Returns SIZE_MAX
  * if there is none. */

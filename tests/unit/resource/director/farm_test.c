@@ -154,6 +154,42 @@ static void test_fallback_serves_when_all_servers_fail(void **state)
         assert_table(at(3), "1:4");
 }
 
+static void test_fallback_finishes_its_requests_after_each_recovery(void **state)
+{
+        service.has_fallback = true;
+        service.fallback_drain = span_s(5);
+        farm = farm_new(&plan);
+        assert_table(at(1), "1:4 2:4 3:4");
+        for (int recovery = 10; recovery <= 13; recovery += 3) {
+                all(CHECK_STATE_DOWN, at(recovery - 1));
+                assert_table(at(recovery - 1), "127:1");
+                farm_record_check_result(farm, 0, CHECK_STATE_UP, at(recovery));
+                assert_table(at(recovery), "1:4 127:0");
+                farm_advance(farm, at(recovery));
+                assert_int_equal(farm_next_deadline(farm, at(recovery)).us, at(recovery + 5).us);
+        }
+        farm_advance(farm, at(17));
+        assert_table(at(17), "1:4 127:0");
+        farm_pop_changed_service(farm);
+        farm_advance(farm, at(18));
+        assert_int_equal(farm_pop_changed_service(farm), 0);
+        assert_table(at(18), "1:4");
+        assert_int_equal(farm_next_deadline(farm, at(18)).us, INSTANT_NEVER.us);
+}
+
+static void test_a_fallback_in_the_pool_has_one_entry(void **state)
+{
+        service.has_fallback = true;
+        service.fallback.ip = servers[0].real.ip;
+        service.fallback_drain = span_s(5);
+        service.on_server_failure = ON_FAILURE_QUIESCE;
+        farm = farm_new(&plan);
+        all(CHECK_STATE_DOWN, at(1));
+        assert_table(at(1), "1:1 2:0 3:0");
+        farm_record_check_result(farm, 0, CHECK_STATE_UP, at(2));
+        assert_table(at(2), "1:4 2:0 3:0");
+}
+
 static void test_quorum_has_hysteresis(void **state)
 {
         service.has_fallback = true;
@@ -191,14 +227,14 @@ static void test_a_server_that_comes_back_starts_slowly(void **state)
         farm_record_check_result(farm, 0, CHECK_STATE_UP, at(100));
         assert_int_equal(farm_server_state(farm, 0, 0), SERVER_SLOW_START);
         assert_table(at(100), "1:1 2:4 3:4");
-        assert_int_equal(farm_next_slow_start_deadline(farm, at(100)).us, at(110).us);
+        assert_int_equal(farm_next_deadline(farm, at(100)).us, at(110).us);
         assert_table(at(120), "1:2 2:4 3:4");
-        farm_advance_slow_start(farm, at(130));
+        farm_advance(farm, at(130));
         assert_table(at(130), "1:3 2:4 3:4");
-        farm_advance_slow_start(farm, at(140));
+        farm_advance(farm, at(140));
         assert_int_equal(farm_server_state(farm, 0, 0), SERVER_UP);
         assert_table(at(140), "1:4 2:4 3:4");
-        assert_int_equal(farm_next_slow_start_deadline(farm, at(140)).us, INSTANT_NEVER.us);
+        assert_int_equal(farm_next_deadline(farm, at(140)).us, INSTANT_NEVER.us);
 }
 
 static void test_a_drained_server_gets_nothing_new_until_it_is_undrained(void **state)
@@ -434,6 +470,8 @@ int main(void)
                 TEST(test_quiescent_servers_stay_with_no_weight),
                 TEST(test_failed_udp_server_stays_only_without_connection_state),
                 TEST(test_fallback_serves_when_all_servers_fail),
+                TEST(test_fallback_finishes_its_requests_after_each_recovery),
+                TEST(test_a_fallback_in_the_pool_has_one_entry),
                 TEST(test_quorum_has_hysteresis),
                 TEST(test_remaining_servers_serve_without_a_fallback),
                 TEST(test_a_server_that_comes_back_starts_slowly),

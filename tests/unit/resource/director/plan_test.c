@@ -333,6 +333,15 @@ static struct plan_service service_of(const char *director, const char *virtual)
         return s;
 }
 
+static void test_fallback_is_drained_only_where_that_is_harmless(void **state)
+{
+        assert_true(service_of("", "10.0.0.1:80 { fallback = 10.1.0.9:80").fallback_drain.us > 0);
+        assert_false(
+                service_of("", "10.0.0.1:80 { fallback = 10.1.0.9:80  protocol = udp").fallback_drain.us);
+        assert_false(
+                service_of("", "10.0.0.1:80 { fallback = 10.1.0.9:80  scheduler = dh").fallback_drain.us);
+}
+
 static void test_loopback_fallback_is_the_virtual_ip_for_ipvs(void **state)
 {
         static const char *const cases[][3] = {
@@ -365,6 +374,7 @@ int main(void)
                 cmocka_unit_test(test_ldirectord_and_native_services_are_combined),
                 cmocka_unit_test(test_pools_that_select_a_role_stay_strict),
                 cmocka_unit_test(test_loopback_fallback_is_the_virtual_ip_for_ipvs),
+                cmocka_unit_test(test_fallback_is_drained_only_where_that_is_harmless),
                 cmocka_unit_test(test_hashing_schedulers_avoid_drained_servers),
                 cmocka_unit_test(test_errors_name_their_file_and_line),
                 cmocka_unit_test(test_ldirectord_services_are_checked_against_nft),
