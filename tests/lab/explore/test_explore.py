@@ -95,8 +95,8 @@ def impatient_check(monkeypatch):
 
 
 def restart_stops_a_node(monkeypatch):
-    """The clients' failures are left out, so that only the notification remains."""
-    monkeypatch.setattr(ServiceRestart, "begin", lambda action: action.site.nodes["beta"].sh("systemctl stop havend"))
+    """The clients' failures are left out, so that only the notification remains. A clean stop would count as planned work."""
+    monkeypatch.setattr(ServiceRestart, "begin", lambda action: action.site.power_cut("beta"))
     monkeypatch.setattr("explore.trial.Trial.check_no_harm", lambda trial, *_: trial.wait(trial.site.notifications, 60))
 
 
