@@ -124,9 +124,21 @@ static void stop_helper(struct cloud_account *c)
 
 /* --- Replies --- */
 
+/* A provider can lock a server while it moves one of its addresses. */
+static bool is_moving_another_address(const struct cloud_account *c, const struct cloud_address *a)
+{
+        for (const struct cloud_address *o = c->first; o; o = o->next)
+                if (o != a && o->state.wanted && o->state.location == CLOUD_ASSIGNMENT_PENDING)
+                        return true;
+        return false;
+}
+
 static void deliver_reply(const struct cloud_account *c, struct cloud_address *a,
                           const struct cloud_reply *reply)
 {
+        if (c->step.operation == CLOUD_ASSIGN && reply->result == CLOUD_FAILED &&
+            is_moving_another_address(c, a))
+                a->state.writing.excused++;
         reconcile_handle_reply(&a->state, c->step.operation, c->sent, instant_now(), reply);
         a->on_reply(a->user, c->step.operation, c->sent, reply);
 }

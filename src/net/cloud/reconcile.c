@@ -111,7 +111,7 @@ struct reconcile_step reconcile_next_step(const struct reconcile_state *r, const
 bool reconcile_can_share_assignment(const struct reconcile_state *r)
 {
         return needs_assignment(r) && r->assign_due.us != INSTANT_NEVER.us && !r->accepted &&
-               r->writing.refusals == 0 && r->writing.count < SHARED_FAILURES_MAX;
+               r->writing.refusals == 0 && r->writing.count < SHARED_FAILURES_MAX + r->writing.excused;
 }
 
 static void count_failure(struct reconcile_failures *f, const struct cloud_reply *reply)

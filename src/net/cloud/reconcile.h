@@ -14,6 +14,7 @@
 struct reconcile_failures {
         unsigned count;
         unsigned refusals; /* How many of the latest failures in a row had the result CLOUD_REFUSED. */
+        unsigned excused;  /* How many occurred while the provider was moving another address. */
         char error[CLOUD_ERROR_SIZE];
 };
 

@@ -100,6 +100,18 @@ def test_addresses_of_a_group_move_together(lab, cluster, kind, more, calls):
         assert writes[-1].at < next(since for since, state in cloud.history if since > cut and "beta" in state.values())
 
 
+def test_addresses_that_start_during_another_move_stay_together(lab, cluster):
+    """The second group first starts a process. By then, the provider has locked the former owner for the first address."""
+    cloud, more = HetznerAlias(lab), ["10.77.0.%d" % n for n in range(112, 115)]
+    late = 'group late { nodes = {alpha, beta}  with = {web}\n process first { command = "/bin/sleep infinity" }\n%s\n}\n'
+    s = Site(lab, cluster, cloud, groups=[late % add_addresses(cloud, more)]).start()
+    wait_healthy(s.c)
+    cloud.move_time = 5
+    cut = s.c.power_cut("alpha")
+    wait_for(lambda: all(cloud.holder(address) == "beta" for address in [cloud.address, *more]), 90, "all addresses have moved")
+    assert len([write for write in cloud.writes(cut) if write.status < 300]) <= 4
+
+
 def test_group_starts_when_the_refusals_end(lab, cluster):
     s = Site(lab, cluster, "openstack-floating", OFTEN).start()
     wait_healthy(s.c)
