@@ -94,9 +94,9 @@ def impatient_check(monkeypatch):
     monkeypatch.setattr(Process, "check", lambda workload, settings: check(workload, "timeout = 1s"))
 
 
-def restart_stops_a_node(monkeypatch):
-    """The clients' failures are left out, so that only the notification remains. A clean stop would count as planned work."""
-    monkeypatch.setattr(ServiceRestart, "begin", lambda action: action.site.power_cut("beta"))
+def restart_is_a_crash(monkeypatch):
+    """The clients' failures are left out, so that only the notification remains."""
+    monkeypatch.setattr(ServiceRestart, "begin", lambda action: action.awake()[0].sh("systemctl kill -s KILL service"))
     monkeypatch.setattr("explore.trial.Trial.check_no_harm", lambda trial, *_: trial.wait(trial.site.notifications, 60))
 
 
@@ -125,7 +125,7 @@ BROKEN = [
     ("truth", firewall_on_beta, plain_scenario("process", failback="auto"), "although health was OK"),
     ("planned", firewall_on_beta, plain_scenario("process", ("move", "other", None, 0), failback="auto"), "'move' exited with 0"),
     ("harm", impatient_check, plain_scenario("process", ("slow", "all", 2, "judge"), check="default"), "requests failed after 'slow'"),
-    ("harm", restart_stops_a_node, plain_scenario("service", ("service-restart", "owner", "restart", "judge")), "a notification"),
+    ("harm", restart_is_a_crash, plain_scenario("service", ("service-restart", "owner", "restart", "judge")), "a notification"),
 ]
 
 
