@@ -211,6 +211,8 @@ def test_watches_and_alerts(cluster, lab):
               "add rule ip wall in ip daddr @closed tcp dport 80 reject with tcp reset; "
               "add rule ip wall in ip saddr @strangers tcp dport 25 drop; add element ip wall strangers { 10.0.0.2 }")
     post.start()
+    # The mail about an unreachable webhook would still be gathering when the first host fails.
+    wait_for(lambda: hosts.run("ss", "-Hltn", "sport", "8000").stdout, 60, "the webhook's receiver listens")
     c.start()
 
     def mails(about, to="ops"):
