@@ -59,6 +59,8 @@ def test_only_excluded_directories_are_writable_on_a_replica(cluster, propagatio
 
     beta = s.c.machine("beta")
     beta.kill(beta.pids("haven-mirror"))
+    s.sh("alpha", "echo again >tmp")
+    wait_for(lambda: s.sh("beta", "cat tmp") == "again\n", PATIENCE, "the new helper replicates")
     s.c.move_when_fit("site", "beta")
     s.c.wait_group("site", "beta", timeout=PATIENCE)
     assert not mounts(s, "beta")
