@@ -216,6 +216,7 @@ struct core {
         int status_file_error;                  /* last logged error of the status file, or 0 */
         struct run_commands *runs;
         instant drain_end; /* this node's `everywhere` groups do not stop earlier; 0 unless it is withdrawn */
+        instant return_end[NODES_MAX]; /* the latest end of the withdrawal of a node that is online again */
         /* Measures how long the event loop is delayed (loop_latency.c). NULL if that cannot be measured. */
         struct loop_latency *loop_latency;
         struct lock_server *locks;

@@ -16,6 +16,8 @@
 #define ENDPOINT_SIZE  64
 /* For the directors to learn of a standby or a shutdown, and for the last requests to be answered. */
 #define NODE_DRAIN_TIME span_s(2)
+/* How long a returning node stays withdrawn if its groups do not start. By then, the checks know its servers. */
+#define NODE_RETURN_TIME span_s(30)
 
 struct drain_command {
         struct ip ip;
@@ -113,17 +115,32 @@ void core_apply_drains(struct core *core, const struct alert_record *changed)
         free(list);
 }
 
-/* Returns whether the director has a real server on the node, and the node is stopping its services. An offline
- * node keeps its mark, because the checks may not have noticed yet that it has shut down. */
+/* Returns whether the node has come back a moment ago, and one of its `everywhere` groups has not started yet. */
+static bool is_returning(const struct core *core, int node, instant now)
+{
+        const struct config *c = core->config;
+
+        for (uint8_t g = 0; instant_before(now, core->return_end[node]) && g < (uint8_t)c->group_count; g++)
+                if (c->group[g].everywhere && core_group_has_node(&c->group[g], node) &&
+                    cluster_group_state_on_node(core->cluster, g, (uint8_t)node, now) != GROUP_STARTED)
+                        return true;
+        return false;
+}
+
+/* Returns whether the director has a real server on the node, and the node is stopping its services. An offline or
+ * returning node keeps its mark, because the checks may not have noticed yet that its services have stopped. */
 static bool update_withdrawal(struct core *core, struct director *d, int node)
 {
         const struct config *c = core->config;
-        enum node_state state = core_node_state(core, node, instant_now());
+        instant now = instant_now();
+        enum node_state state = core_node_state(core, node, now);
         bool stops =
                 state != NODE_ONLINE && !member_is_unmanaged(&cluster_document(core->cluster)->member[node]);
         bool withdrawn = false, found = false;
 
-        if (stops && state == NODE_OFFLINE)
+        if (stops)
+                core->return_end[node] = instant_add(now, NODE_RETURN_TIME);
+        if (stops ? state == NODE_OFFLINE : is_returning(core, node, now))
                 return false;
         for (size_t g = 0; stops && g < c->group_count; g++)
                 withdrawn |= c->group[g].everywhere && core_group_has_node(&c->group[g], node);

@@ -137,6 +137,11 @@ def test_standby_shutdown_and_a_hung_server_of_the_example(play):
         wait_served_by("web1")
         web2.sh(come_back)
     wait_served_by("web1", "web2")
+    # The node is online again before the checks have noticed that nginx has stopped, and nginx needs a moment to start.
+    web2.sh("""mkdir -p /run/systemd/system/nginx.service.d; cd /run/systemd/system/nginx.service.d
+               printf '[Service]\\nExecStartPre=/bin/sleep 1\\n' >slow.conf; systemctl daemon-reload
+               haven standby web2; while systemctl is-active -q nginx; do sleep 0.05; done; haven online web2""")
+    wait_served_by("web1", "web2")
     assert set(requests.output().splitlines()) == {"web1", "web2"}
 
     waiting = play.client.start("waiting", "python3", "-uc", WAITING, ADDRESS, pipe=True)
