@@ -59,7 +59,8 @@ def test_maintenance_of_a_group(cluster):
     c.haven("maintenance", "group", "app", "on", "1h", "new version", node="beta")
     assert "haven maintenance group app off" in wait_problem(c, "maintenance", group="app")["remedy"]
     wait_for(lambda: "in maintenance (new version, by " in c.haven("status", node="alpha").stdout, 30, "alpha shows the comment")
-    assert (c.group_status("app")["maintenance"], c.group_status("app")["survives"], "maintenance" in c.group_status("mail")) == ("group", False, False)
+    app = c.group_status("app")
+    assert (app["maintenance"], app["survives"], "maintenance" in c.group_status("mail")) == ("group", False, False)
     stays_down(c, "alpha", "first")
     recovers(c, "alpha", "other")
     assert "app is in maintenance" in refusal(c, "move", "app", "beta")
