@@ -205,6 +205,8 @@ def test_server_that_fails_ten_times_is_four_mails(lab, cluster, post):
         wait_problem(site.c, "real-server-down")
         if i < 2:
             post.wait(2 * i + 1, "the mail about the failure", DETECTION)
+        else:
+            quiet_for(2)  # The status can show a problem a second before the leader examines its incidents.
         site.repair(0)
         wait_cleared(site.c, "real-server-down")
         if i == 0:
