@@ -19,6 +19,7 @@ printf 'Package: app\nVersion: 1\nArchitecture: all\nMaintainer: root\nDescripti
 printf '#!/bin/sh\ndeb-systemd-invoke stop app.service\n' >DEBIAN/prerm
 printf '#!/bin/sh\nwhile [ -e /run/hold ]; do sleep 0.1; done; systemctl daemon-reload; deb-systemd-invoke start app.service\n' \
     >DEBIAN/postinst
+printf '#!/bin/sh\n[ "$1" != remove ] || systemctl daemon-reload\n' >DEBIAN/postrm
 chmod 755 DEBIAN DEBIAN/p*; cd ..; dpkg-deb -b app app.deb; dpkg -i app.deb"""
 
 
