@@ -32,8 +32,8 @@ This setup requires two groups, as in _examples/two-directors-that-serve.conf_. 
 the service. The other contains the *director*, with *forward = direct*, and the *address*.
 
 A node of an *everywhere* group is drained for two seconds before *haven standby* or a shutdown stops that group, if a real server has an
-address of its *node* section. Until its groups run again, at most 30 s after its return, that server gets new connections only if too few
-others are left.
+address of its *node* section. That server then gets new connections only if too few others are left. This ends when the node's groups run
+again, or 30 s after it is back online.
 
 In the table of the standby director, only the local node has a weight. A node counts as a real server if an address of one of its
 interfaces or *realserver* resources is listed as one.
