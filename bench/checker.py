@@ -19,11 +19,6 @@ def cpu_seconds(pid, children=False):
     return sum(int(x) for x in fields[11:15 if children else 13]) / TICK
 
 
-def pss_kib(pid):
-    with open("/proc/%d/smaps_rollup" % pid, encoding="ascii") as f:
-        return next(int(line.split()[1]) for line in f if line.startswith("Pss:"))
-
-
 def addresses(n):
     """n different ones of 127.0.0.0/8, which the machine has all."""
     return ["127.%d.%d.%d" % (1 + i // 62500, i // 250 % 250, 1 + i % 250) for i in range(n)]

@@ -8,10 +8,10 @@ import re
 import pytest
 
 from guest.cluster import SLOW
+from guest.ipvs_farm import PORT, Farm, Held
 from lab import now, wait_for
 from lab.haven import Cluster, haven_program
 from lab.tools import run
-from test_director import PORT, Farm, Held
 
 NAT, DIRECT, IPIP, GUE, GRE, INSIDE = "10.77.0.111", "10.77.0.112", "10.77.0.113", "10.77.0.114", "10.77.0.115", "10.77.1.111"
 EVERY = (NAT, DIRECT, IPIP, GUE, GRE)

@@ -5,10 +5,10 @@ import re
 import pytest
 
 from guest.cluster import SLOW
+from guest.ipvs_farm import PORT, SERVER, Farm, Held, short
 from lab import wait_for
 from lab.haven import Cluster, haven_program
 from lab.tools import run
-from test_director import PORT, SERVER, Farm, Held, short
 
 VIP, VIP6, OTHER = "10.77.0.111", "fd77:0::111", "10.77.0.120"
 GROUPS = ["""group servers {

@@ -1,10 +1,9 @@
 """DRBD on backing disks that are enlarged or replaced."""
 import pytest
 
+from guest.drbd_pair import LVM, Pair, restart_havend
 from guest.drbd_storm import why_not
 from lab import wait_for
-from lab.haven import havend_program
-from test_drbd import LVM, Pair
 
 pytestmark = pytest.mark.skipif(why_not() is not None or not LVM, reason=str(why_not() or "LVM is not installed"))
 
@@ -15,12 +14,6 @@ RESTORE = "cp -a /var/lib/lab/drbd/. /var/lib/drbd"
 
 def device_mib(guest):
     return int(guest.run("cat /sys/block/drbd0/size").stdout) / 2048
-
-
-def restart_havend(guest):
-    guest.run("pid=$(pgrep -o -x havend); kill $pid; while [ -d /proc/$pid ]; do sleep 0.5; done", timeout=120)
-    guest.serve("havend", "%s -c %s/haven.conf -n %s -f --run-dir /run/haven --state-dir /var/lib/lab/haven" % (
-        havend_program(), guest.directory, guest.name))
 
 
 def test_disks_are_enlarged_and_replaced(lab):

@@ -11,11 +11,11 @@ import file_server
 from file_server import FILES, blocks, follow
 from guest import drbd_storm
 from guest.cluster import SOCKET
+from guest.drbd_pair import LVM, VOLUMES
 from lab import wait_for
 from lab.haven import CALM, haven_program
 from lab.tools import run
 from lab.witness import Witness
-from test_drbd import LVM, VOLUMES
 
 pytestmark = [pytest.mark.memory, pytest.mark.skipif(bool(file_server.MISSING), reason="not installed: %s" % file_server.MISSING)]
 

@@ -6,13 +6,13 @@ import pytest
 
 from guest.cluster import GuestCluster
 from guest.drbd_storm import DrbdStorm, Pair, why_not
+from guest.ipvs_farm import SERVER
+from guest.migration import KEEPALIVED, VIP
 from guest.power import Power
 from guest.rows import Rows, database
 from lab import wait_for
 from lab.haven import haven_program
 from lab.tools import run
-from test_director import SERVER
-from test_tables import KEEPALIVED, VIP
 
 COROSYNC = "nodelist {\n%s}\n"
 NODE = "    node {\n        name: %s\n        nodeid: %d\n        ring0_addr: %s\n    }\n"

@@ -14,10 +14,11 @@ import shutil
 
 import pytest
 
+from guest.ipvs_farm import HELD
+from guest.migration import PAGE
 from lab import now, wait_for
 from lab.haven import haven_program, havend_program
 from lab.tools import ROOT, run
-from test_director import HELD
 
 DOCUMENT = os.path.join(ROOT, "docs", "from-ldirectord.md")
 HOSTS = {"alpha": ["alpha"], "beta": ["beta"], "both": ["beta", "alpha"]}
@@ -58,17 +59,6 @@ case "$1 $2" in
 "enable "*|"disable "*) ;;
 *) exit 1 ;;
 esac
-"""
-PAGE = """
-import socketserver, sys
-class Page(socketserver.StreamRequestHandler):
-    def handle(self):
-        while self.rfile.readline().strip():
-            pass
-        self.wfile.write(b"HTTP/1.0 200 OK\\r\\n\\r\\nPage of " + sys.argv[1].encode())
-class Server(socketserver.ThreadingTCPServer):
-    allow_reuse_address, daemon_threads, request_queue_size = True, True, 64
-Server(("", 80), Page).serve_forever()
 """
 # a line for each fetch: how long it took, and what came or what was wrong. A packet may be lost, an answer may not.
 FETCH = """

@@ -3,13 +3,12 @@ import re
 
 import pytest
 
-import test_drbd
-import test_volumes
+from guest import drbd_pair, encrypted_volumes, storage_network
 from guest.drbd_storm import why_not
 from guest.shared import GROUP, PLACE
 from lab import wait_for
-from test_drbd_disks import restart_havend
-from test_volumes import lab  # noqa: F401 (fixture)
+
+lab = storage_network.lab
 
 DAMAGE = "printf 'mkdir d\\nmkdir d/e\\nunlink d\\nssv state 2\\n' | debugfs -w -f - %s"
 
@@ -18,10 +17,10 @@ def printed_command(status):
     return wait_for(lambda: re.search("'(e2fsck .*?)' on alpha", status()), 180, status, 0.5)[1]
 
 
-@test_volumes.pytestmark
-def test_encrypted_volume_is_repaired(lab, guest):  # noqa: F811
-    pair = test_volumes.make_pair(lab, guest, test_volumes.RESOURCES, "")
-    test_volumes.make_disk(pair, test_volumes.MAKE.replace("cryptsetup close", DAMAGE % "/dev/mapper/new" + "\ncryptsetup close"))
+@encrypted_volumes.needs_volumes
+def test_encrypted_volume_is_repaired(lab, guest):
+    pair = encrypted_volumes.make_pair(lab, guest, encrypted_volumes.RESOURCES, "")
+    encrypted_volumes.make_disk(pair, encrypted_volumes.MAKE.replace("cryptsetup close", DAMAGE % "/dev/mapper/new" + "\ncryptsetup close"))
     c = pair.cluster
 
     def status():
@@ -41,8 +40,8 @@ def test_encrypted_volume_is_repaired(lab, guest):  # noqa: F811
 
 
 @pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
-def test_drbd_is_repaired(lab):  # noqa: F811
-    pair = test_drbd.Pair(lab)
+def test_drbd_is_repaired(lab):
+    pair = drbd_pair.Pair(lab)
     alpha = pair.guests["alpha"]
 
     def status():
@@ -54,7 +53,7 @@ def test_drbd_is_repaired(lab):  # noqa: F811
     alpha.run("fuser -kMm /guest-data; until umount /guest-data; do sleep 1; done; " + DAMAGE % "/dev/drbd0")
     pair.haven("alpha", "maintenance off")
     printed_command(status)
-    restart_havend(alpha)
+    drbd_pair.restart_havend(alpha)
     alpha.run(printed_command(status) + " -y || test $? = 1")
     pair.haven("alpha", "clear files")
     pair.wait_on("alpha")

@@ -3,21 +3,15 @@ import random
 
 import pytest
 
-from guest import array
+from guest import array, storage_network
 from guest.rows import why_not
-from guest.shared import GROUP, GUARDS, MACHINE, NETWORKS, PLACE, SharedPair
+from guest.shared import GROUP, GUARDS, MACHINE, PLACE, SharedPair
 from guest.shared_storm import SharedStorm
-from lab import Lab, Prober, now, wait_for
+from lab import Prober, now, wait_for
 from lab.seed import choose_seed
 
 pytestmark = pytest.mark.skipif(array.why_not() is not None, reason=str(array.why_not()))
-
-
-@pytest.fixture
-def lab(request):
-    """With a network for the disks, and all files in memory."""
-    with Lab(NETWORKS, keep=request.config.getoption("--keep"), memory=True) as made:
-        yield made
+lab = storage_network.lab
 
 
 def test_the_disk_shuts_out_who_lost_it_and_nobody_waits_for_its_power(lab, guest):

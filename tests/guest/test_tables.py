@@ -5,49 +5,10 @@ import shutil
 
 import pytest
 
+from guest.migration import KEEPALIVED, PAGE, VIP
 from lab import wait_for
 from lab.haven import haven_program
-from test_moving import PAGE
 
-VIP = "10.77.0.111"
-KEEPALIVED = """vrrp_instance VI_1 {
-    state MASTER
-    interface front
-    virtual_router_id 51
-    priority 100
-    advert_int 1
-    unicast_src_ip %(own)s
-    unicast_peer {
-        %(one)s
-    }
-    virtual_ipaddress {
-        %(vip)s/24 dev front
-    }
-}
-virtual_server %(vip)s 80 {
-    delay_loop 1
-    lb_algo wrr
-    lb_kind DR
-    persistence_timeout 50
-    protocol TCP
-    real_server %(one)s 80 {
-        weight 1
-        TCP_CHECK {
-            connect_timeout 3
-        }
-    }
-    real_server %(two)s 80 {
-        weight 3
-        HTTP_GET {
-            url {
-                path /
-                status_code 200
-            }
-            connect_timeout 3
-        }
-    }
-}
-"""
 LDIRECTORD = """checkinterval = 1
 checktimeout = 5
 quiescent = yes

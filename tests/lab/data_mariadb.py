@@ -4,12 +4,14 @@ import pwd
 import shutil
 import signal
 import subprocess
+import tempfile
 import time
 
 import data_nodes
 from data_nodes import WAIT, Node
 from lab import wait_for
 from lab.machine import arguments_of, is_settings_query
+from lab.tools import run
 
 CONFIG = """[mariadbd]
 innodb_buffer_pool_size = 16M
@@ -187,3 +189,28 @@ class Writer(data_nodes.Writer):
             wait_for(lambda: not missing(), WAIT, lambda: "%s lacks %s\n%s" % (node.name, sorted(missing())[:20], node.story()))
             assert not node.ask("select n from numbers group by n having count(*) > 1"), "%s has rows twice" % node.name
         assert len(self.acknowledged) > 20
+
+
+def start_plainly(node, config):
+    """A server as a distribution starts it, of before haven."""
+    own = ["env", "TMPDIR=" + tempfile.mkdtemp(dir=node.group.place)]  # two servers in one lose their temporary tables
+    shutil.chown(own[1].partition("=")[2], node.user)
+    run(*own, "mariadb-install-db", "--defaults-file=" + config, "--datadir=" + node.data, "--user=mysql", "--force")
+    server = subprocess.Popen([*own, "/usr/sbin/mariadbd", "--defaults-file=" + config, "--datadir=" + node.data, "--user=mysql"],
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+    def answers():
+        try:
+            return node.ask("select 1")
+        except Exception:
+            return False
+    wait_for(answers, WAIT, lambda: "a plain server answers")
+    return server
+
+
+def make_certificate(directory, *addresses):
+    """A self-signed certificate, which is its own certificate authority."""
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2", "-subj", "/CN=db",
+        "-addext", "subjectAltName=" + ",".join("IP:" + a for a in addresses), "-keyout", directory + "/key.pem",
+        "-out", directory + "/cert.pem")
+    os.chmod(directory + "/key.pem", 0o644)

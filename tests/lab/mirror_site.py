@@ -16,6 +16,15 @@ GROUP = "group site {\n    nodes = {%s}\n    failback = manual\n    mirror " + W
 # rsync's remote shell: runs the command in the mount namespace that is open as this descriptor.
 ENTER = "python3 -S -c 'import ctypes, os, sys; assert ctypes.CDLL(None).setns(%d, 0) == 0; os.execvp(sys.argv[2], sys.argv[2:])'"
 UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1, "min": 60, "h": 3600}
+# Rewrites the beginning of a large file without pause, as a database does.
+BUSY = """
+import os, sys, time
+fd = os.open(sys.argv[1], os.O_RDWR)
+while True:
+    os.pwrite(fd, os.urandom(16), 0)
+    os.pwrite(fd, os.urandom(16), 30 << 20)
+    time.sleep(0.001)
+"""
 
 
 def checksums(root):
@@ -147,3 +156,11 @@ class Site:
 
         wait_for(lambda: unless() or replicated(), PATIENCE, lambda: "the replicas are up to date\n" + self.texts(), 0.1)
         return not unless()
+
+
+def service(lab, program, name):
+    """A resource that runs the Python program with a file in the mirrored directory."""
+    script = os.path.join(lab.directory, "service.py")
+    with open(script, "w", encoding="utf-8") as f:
+        f.write(program)
+    return 'process app { command = "/usr/bin/python3 %s %s/%s" }' % (script, WWW, name)

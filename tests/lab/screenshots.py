@@ -1,11 +1,13 @@
 """Regenerates docs/dashboard-*.png: HAVEN_BUILD=build tests/lab/run tests/lab/screenshots.py"""
 import os
 
+from lab import dashboard
+from lab.dashboard import PAGE
 from lab.haven import group_text, process_text
 from lab.health import wait_healthy, wait_problem
 from lab.probe import ECHO_PORT
 
-from test_web import PAGE, browser  # noqa: F401
+browser = dashboard.browser
 
 DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "docs")
 NODES = ["web1", "web2", "web3"]
@@ -23,7 +25,7 @@ def served_group(name, nodes, address, program, port):
     return group_text(name, nodes, address, "check tcp { address = %s  port = %d }" % (address, port), first=process_text(port, program))
 
 
-def test_take_screenshots(lab, cluster, browser):  # noqa: F811
+def test_take_screenshots(lab, cluster, browser):
     for name in NODES:
         lab.add_node(name).run("sysctl", "-qw", "net.ipv4.ip_forward=1")
     client = lab.add_client()

@@ -14,6 +14,7 @@ import pytest
 
 from lab import now, start_echo, wait_for
 from lab.tools import ROOT, run
+from lab.units import unit_of_debian
 
 WEB = ["web1", "web2"]
 HOSTS = {"web1": ["web1"], "web2": ["web2"], "both": ["web2", "web1"]}
@@ -141,11 +142,6 @@ class Page:
         """The file as this machine sees it, for /etc and where the person is."""
         other, _, path = word.rpartition(":")
         return os.path.join(self.c.server[other or host].root, path.lstrip("/") if path.startswith("/") else os.path.join(HOME, path))
-
-
-def unit_of_debian(name):
-    with open("/usr/lib/systemd/system/%s.service" % name, encoding="utf-8") as f:
-        return f.read()
 
 
 def begin(c, files):

@@ -8,26 +8,14 @@ import subprocess
 import pytest
 
 from lab.clock import wait_for
+from lab.containers import DOCKER, HAVEN, KIB, MIB, PODMAN, container, limits
 from lab.haven import group_text, haven_program, havend_program, process_text
 from lab.health import wait_problem
 from lab.machine import is_gone
 from lab.tools import ROOT, run
 from lab.witness import Witness
 
-KIB, MIB = 1024, 1024 * 1024
-PODMAN = {"chown", "dac_override", "fowner", "fsetid", "kill", "net_bind_service", "setfcap", "setgid", "setpcap", "setuid", "sys_chroot"}
-DOCKER = PODMAN | {"audit_write", "mknod", "net_raw"}
-HAVEN = DOCKER | {"net_admin"}  # what the manual tells users of Docker to grant
 CAP_DAC_OVERRIDE = 1
-
-READ_ONLY = """
-for path in /proc/sys $(findmnt -n -t cgroup2 -o TARGET); do
-    [ -d "$path" ] || continue  # hidden by a later mount
-    mount --bind "$path" "$path"
-    mount -o remount,bind,ro "$path"
-done
-exec "$@"
-"""
 
 # Enters a new user namespace that maps 65536 IDs and owns a new network namespace, as unprivileged LXC does. The child process
 # stays outside to write the maps.
@@ -49,19 +37,6 @@ os.system("ip link set lo up; ip link add front type veth peer name peer; ip lin
           "ip address add 10.77.0.1/24 dev front")
 os.execvp(sys.argv[1], sys.argv[1:])
 """
-
-
-def limits(memlock):
-    command = ["prlimit", "--memlock=%d" % memlock, "--rtprio=0"]
-    if subprocess.run([*command, "true"], capture_output=True, check=False).returncode != 0:
-        pytest.skip("RLIMIT_MEMLOCK cannot be raised to %d bytes here" % memlock)
-    return command
-
-
-def container(capabilities, memlock=8 * MIB):
-    """A command prefix that imposes the restrictions of a container runtime."""
-    return ["unshare", "--mount", "sh", "-ec", READ_ONLY, "sh", *limits(memlock),
-            "setpriv", "--inh-caps=-all", "--bounding-set=-all," + ",".join("+" + name for name in sorted(capabilities))]
 
 
 def user_namespace(*command):

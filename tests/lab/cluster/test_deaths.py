@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from lab import ECHO_PORT, now, wait_for
+from lab.files import script
 from lab.haven import CALM, NO_DEATH, OWN, group_text, process_text
 from lab.watched import lines
 
@@ -14,15 +15,6 @@ SETTLED = 8  # seconds, with CALM: whatever fails back has done so
 TELLS = """alert exec { on = {down, up}  for = web  command = "/bin/sh -c 'echo \\$HAVEN_ALERT \\$HAVEN_EVENT >>%s'" }\n"""
 # the address is still in the dead node's kernel, by its lifetime there; test_gate.py shows that nobody reaches it
 SHUT = (20, "alpha's gate is shut: it has the address and answers nobody")
-
-
-def script(c, name, text):
-    """A program for a `process` resource."""
-    path = os.path.join(c.lab.directory, name)
-    with open(path, "w", encoding="ascii") as f:
-        f.write("#!/bin/sh\n" + text)
-    os.chmod(path, 0o755)
-    return path
 
 
 def arguments_of(machine):

@@ -8,27 +8,21 @@ import subprocess
 
 import pytest
 
+import scsi_storage
+import shared_disks
+from held_connection import CLIENT, SERVER
 from lab import daemons, wait_for
+from lab.files import program
 from lab.haven import CALM, group_text, haven_program, process_text
 from lab.health import problems, wait_healthy, wait_problem
 from lab.server import SLEEP
 from lab.tools import tool
+from lab.units import SHUTDOWN
 
-from test_filesystem import disk  # noqa: F401
-from test_services import SHUTDOWN
-from test_unfence import shared, storage  # noqa: F401
+disk = shared_disks.disk
+shared = scsi_storage.shared
+storage = scsi_storage.storage
 
-SERVER = """import socket
-for connection in iter(socket.create_server(("", 7400)).accept, None):
-    while data := connection[0].recv(1):
-        connection[0].sendall(data)
-"""
-CLIENT = """import socket, sys, time
-connection = socket.create_connection((sys.argv[1], 7400), 30)
-while connection.sendall(b".") or connection.recv(1):
-    print(".", end="", flush=True)
-    time.sleep(0.05)
-"""
 DAEMON = """#!/bin/sh
 case $1 in
 start) setsid sleep 1000 >/dev/null 2>&1 & echo $! >/run/daemon.pid;;
@@ -38,14 +32,6 @@ esac
 """
 V6 = "fd77::111"
 TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "..")
-
-
-def program(lab, name, text):
-    path = os.path.join(lab.directory, name)
-    with open(path, "w", encoding="ascii") as f:
-        f.write(text)
-    os.chmod(path, 0o755)
-    return path
 
 
 def detach(c, name="alpha"):
@@ -135,7 +121,7 @@ def test_a_shutdown_while_detached_terminates_the_processes(servers, lab):
         assert f.read() == "flushed\n"
 
 
-def test_a_file_system_stays_mounted(servers, switch, disk):  # noqa: F811
+def test_a_file_system_stays_mounted(servers, switch, disk):
     c = servers(timing=CALM, extra=switch.text(),
                 groups=["group files { nodes = {alpha, beta}  filesystem /var/data { device = /var/disk } }\n"])
     switch.cluster = c
@@ -330,14 +316,14 @@ def test_a_resource_that_needs_havend_is_named(cluster, lab):
     detach(c)
 
 
-def test_it_is_refused_with_storage_fencing(shared):  # noqa: F811
+def test_it_is_refused_with_storage_fencing(shared):
     c = shared()
     c.start()
     c.wait_group("web", "alpha")
     assert "fencing does not cut this node's power" in refusal(c)
 
 
-def test_storage_fencing_that_is_added_later_frees_no_group(cluster, storage):  # noqa: F811
+def test_storage_fencing_that_is_added_later_frees_no_group(cluster, storage):
     c = cluster(nodes=4, timing=CALM, arbiter="arbiter majority { }")
     c.start()
     c.wait_group("web", "alpha")

@@ -2,9 +2,9 @@
 import os
 
 from lab import wait_for
+from lab.files import program
 from lab.haven import group_text
 from lab.health import problems, wait_cleared, wait_problem
-from test_detach import program
 
 NODES = ("alpha", "beta")
 

@@ -6,26 +6,23 @@ from pathlib import Path
 
 import pytest
 
+import database_copies
 from databases_hand import POSTGRESQL
-from lab import now, wait_for
+from held_connection import CLIENT, SERVER
+from lab import wait_for
+from lab.events import codes, wait_code, wait_event
+from lab.files import program
 from lab.haven import CALM, OWN, group_text
+from lab.pauses import lasts, pause
 from lab.server import SLEEP
-from test_copies import copies  # noqa: F401
-from test_detach import CLIENT, SERVER, program
-from test_mirror import SITE, wait_alike, wait_filled
-from test_services import active, resource, wait_told
+from lab.status import resource
+from lab.units import active
+from mirror_servers import SITE, wait_alike, wait_filled
 
 pytestmark = pytest.mark.memory
+copies = database_copies.copies
 
 STARTUP = 10  # seconds for a start; each disturbance of the active node alone ends long before that
-
-
-def codes(node):
-    return [event["code"] for event in node.events()]
-
-
-def wait_code(node, code, count=1):
-    wait_for(lambda: codes(node).count(code) >= count, 30, lambda: "%s on %s:\n%s" % (code, node.name, node.log()[-3000:]))
 
 
 def server_pids(machine):
@@ -102,25 +99,6 @@ class Site:
         assert server_pids(self.machine) == [self.pid]
         wait_for(lambda: not server_pids(self.c.machine("beta")), 30, "the server is stopped on beta")
         self.expect_connected()
-
-
-def pause(lab, machines, until):
-    for machine in machines:
-        machine.stand_still()
-    for machine in machines:
-        lab.silence(machine)
-    until()
-    lab.heal()
-    for machine in machines:
-        machine.stand_still(False)
-
-
-def lasts(seconds):
-    """Returns a function that waits for the length of a fault."""
-    def wait():
-        end = now() + seconds
-        wait_for(lambda: now() > end, seconds + 5, "the end of the fault")
-    return wait
 
 
 def test_a_lost_carrier_restarts_nothing(lab, cluster):
@@ -397,7 +375,7 @@ def test_an_operator_ends_the_failover_delay(lab, cluster):
     s.c.wait_group("web", "beta")
 
 
-def test_an_open_transaction_survives_a_pause_of_all_nodes(lab, copies):  # noqa: F811
+def test_an_open_transaction_survives_a_pause_of_all_nodes(lab, copies):
     d = copies(nodes=2, text=lambda d: d.c.text.replace("dead = " + CALM["dead"], "profile = " + OWN["profile"]))
     d.wait_current()
     owner, go = d.c.owner("db"), os.path.join(lab.directory, "go")
@@ -414,7 +392,7 @@ def test_an_open_transaction_survives_a_pause_of_all_nodes(lab, copies):  # noqa
 
 
 @pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
-def test_the_cluster_waits_for_an_isolated_primary(lab, copies, engine):  # noqa: F811
+def test_the_cluster_waits_for_an_isolated_primary(lab, copies, engine):
     d = copies(nodes=2, engine=engine, data=(),
                text=lambda d: d.c.text.replace("failback = manual", "failback = manual  failover-delay = 1m"))
     d.wait_current()
@@ -517,7 +495,7 @@ def test_a_unit_that_stays_frozen_outside_haven_is_restarted(lab, servers):
     _, alpha = start_unit(lab, servers, SLEEP, words="start-timeout = 5s")
     pid = show(alpha, "MainPID")
     alpha.sh("systemctl freeze app")
-    wait_told(alpha, "group-restarted", "frozen outside of haven")
+    wait_event(alpha, "group-restarted", "frozen outside of haven")
     assert show(alpha, "FreezerState") == "running" and show(alpha, "MainPID") not in (pid, "0")
 
 

@@ -1,20 +1,10 @@
 """What havend must remember is written into blocks that it keeps: a full disk takes nothing from anybody. Who cannot
 write at all leads nobody, says so, and goes on by itself."""
-import os
-
 import pytest
 
 from lab.clock import wait_for
-from lab.haven import haven_program
+from lab.nodes import give_disks
 from lab.server import SLEEP
-
-
-def give_disks(c):
-    """Each node's state on a small disk of its own."""
-    for node in c.nodes.values():
-        os.makedirs(node.state_dir, exist_ok=True)
-        node.machine.run("mount", "-t", "tmpfs", "-o", "size=400k", "tmpfs", node.state_dir)
-        node.machine.run(haven_program(), "init", "-n", node.name, "--state-dir", node.state_dir)
 
 
 def fill(node):

@@ -3,8 +3,7 @@ import pytest
 
 from lab import now, wait_for
 from lab.haven import haven_program
-
-from test_links import link_states, refused
+from lab.status import link_states, refused
 
 pytestmark = pytest.mark.memory
 BACK = {"alpha": 1, "beta": 2, "gamma": 3}

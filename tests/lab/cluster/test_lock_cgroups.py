@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from lab import wait_for
-from lab.haven import haven_program
+from lab.nodes import haven
 
 AS_USER = ["setpriv", "--reuid=www-data", "--regid=www-data", "--clear-groups"]
 READ_ONLY_CGROUPS = ["unshare", "--mount", "sh", "-ec", 'mount -o remount,bind,ro /sys/fs/cgroup; exec "$@"', "-"]
@@ -22,10 +22,6 @@ def start(cluster, wrap=()):
         os.chmod(directory, 0o755)
     c.start()
     return c
-
-
-def haven(c, node, *words):
-    return [haven_program(), "-s", c[node].socket, *words]
 
 
 def start_job(c, node, wrap, *words):

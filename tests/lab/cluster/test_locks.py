@@ -9,6 +9,7 @@ import pytest
 
 from lab import wait_for
 from lab.haven import haven_program
+from lab.nodes import holder
 from lab.outside import EXAMPLES, build_example
 
 FAULTS = int(os.environ.get("LOCK_FAULTS", "6"))
@@ -18,10 +19,6 @@ HANG = "echo $HAVEN_TOKEN >%s; sleep 1000 & wait"
 def lock(c, node, *words, **named):
     """haven(8) on the machine itself, as somebody there types it."""
     return c.machine(node).run(haven_program(), "-s", c[node].socket, "lock", *words, check=False, **named)
-
-
-def holder(c, node, name, *words):
-    return c.machine(node).start(name, haven_program(), "-s", c[node].socket, "lock", *words)
 
 
 def locks(c, node):

@@ -2,9 +2,9 @@
 from pathlib import Path
 
 from lab import wait_for
+from lab.files import program
 from lab.haven import CALM, group_text
 from lab.health import problems, wait_cleared, wait_problem
-from test_detach import program
 
 # Records each call that it completes. With MASTER, it waits while GROUP.hold exists, and fails while GROUP.broken exists.
 NOTIFY = """#!/bin/sh

@@ -7,10 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from lab import now, wait_for
+from lab.files import script
 from lab.haven import NO_DEATH, group_text, haven_program, havend_program, process_text
 from lab.tools import run, tool
-
-from test_deaths import script
 
 SECOND = "10.77.0.112"
 

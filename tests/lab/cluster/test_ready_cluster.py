@@ -2,17 +2,15 @@
 import os
 import shutil
 
+from database_copies import Copies
 from lab import now, wait_for
+from lab.files import script
 from lab.haven import NO_DEATH, group_text
 from lab.health import check_detected, problems, wait_cleared, wait_healthy, wait_problem
+from lab.nodes import give_disks, holder
 from lab.probe import ECHO_PORT
 from lab.server import SLEEP
 from lab.switch import Switch
-
-from test_copies import Copies
-from test_deaths import script
-from test_full_disk import give_disks
-from test_locks import holder
 
 WEB = "10.77.0.111"
 ECHO_CHECK = f"check tcp {{ address = 127.0.0.1  port = {ECHO_PORT}  interval = 2s  timeout = 2s  fall = 2  rise = 1 }}"

@@ -4,15 +4,19 @@ import shutil
 
 import pytest
 
-from lab import wait_for
+import shared_disks
+from lab import dashboard, wait_for
+from lab.configs import group
+from lab.dashboard import PAGE
+from lab.files import DAEMON, INIT_SCRIPT, install
 from lab.haven import CALM, group_text
 from lab.health import wait_healthy, wait_problem
 from lab.switch import Switch
 from lab.tools import built, run
 
-from test_ready_programs import DAEMON, INIT_SCRIPT, group, install
-from test_ready_storage import attach  # noqa: F401
-from test_web import PAGE, browser, web  # noqa: F401
+attach = shared_disks.attach
+browser = dashboard.browser
+web = dashboard.web
 
 needs_cryptsetup = pytest.mark.skipif(not shutil.which("cryptsetup"), reason="cryptsetup-bin is not installed")
 
@@ -67,7 +71,7 @@ def encrypt(device, key):
 
 
 @needs_cryptsetup
-def test_a_luks_key_is_tested_once_per_change(lab, attach):  # noqa: F811
+def test_a_luks_key_is_tested_once_per_change(lab, attach):
     device, machine = attach("secret", size="32M", mkfs=False), lab.add_node("alpha")
     key, wrapper = os.path.join(lab.directory, "luks.key"), os.path.join(lab.directory, "cryptsetup")
     encrypt(device, key)
@@ -96,7 +100,7 @@ def test_a_luks_key_is_tested_once_per_change(lab, attach):  # noqa: F811
 
 
 @needs_cryptsetup
-def test_a_wrong_luks_key_is_a_problem(lab, cluster, attach):  # noqa: F811
+def test_a_wrong_luks_key_is_a_problem(lab, cluster, attach):
     """A check that always fails keeps the group from starting, because the host may lack dm-crypt."""
     device, key = attach("secret", size="32M", mkfs=False), os.path.join(lab.directory, "luks.key")
     encrypt(device, key)
@@ -113,7 +117,7 @@ def test_a_wrong_luks_key_is_a_problem(lab, cluster, attach):  # noqa: F811
                   "the key is accepted on both nodes")
 
 
-def test_what_cannot_be_tested_is_shown_as_not_verified(lab, cluster, attach):  # noqa: F811
+def test_what_cannot_be_tested_is_shown_as_not_verified(lab, cluster, attach):
     switch, script, pair = Switch(lab), os.path.join(lab.directory, "init"), ["alpha", "beta"]
     many = ["%s%d" % ("long-name-" * 2, i) for i in range(8)]
 
@@ -138,7 +142,7 @@ def test_what_cannot_be_tested_is_shown_as_not_verified(lab, cluster, attach):  
         assert "not verified: " + files["survives_unverified"] in text and text.count("not verified") == 2
 
 
-def test_the_dashboard_shows_neither_a_doomed_failover_nor_an_outdated_answer(lab, web, browser):  # noqa: F811
+def test_the_dashboard_shows_neither_a_doomed_failover_nor_an_outdated_answer(lab, web, browser):
     client, directory = lab.add_client(), "/run/<img src=x>"
     for name in ("alpha", "beta"):
         lab.add_node(name).run("mkdir", directory)

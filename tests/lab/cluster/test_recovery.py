@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from lab import wait_for
+from lab.files import program
 from lab.haven import CALM, group_text
 from lab.health import wait_cleared, wait_problem
-from test_detach import program
 
 pytestmark = pytest.mark.memory
 

@@ -5,10 +5,11 @@ from pathlib import Path
 import pytest
 
 from lab import now, wait_for
+from lab.containers import HAVEN, container
+from lab.events import codes
 from lab.haven import CALM, group_text
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
-from test_containers import HAVEN, container
-from test_freeze import codes, lasts, pause
+from lab.pauses import lasts, pause
 
 pytestmark = pytest.mark.memory
 

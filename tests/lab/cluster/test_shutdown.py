@@ -1,8 +1,10 @@
 """An orderly shutdown gives the resources their time and their storage."""
+import ocf_agents
 from lab import wait_for
+from lab.nodes import sh
+from lab.units import SHUTDOWN
 
-from test_resource_safety import agent_pair, sh  # noqa: F401
-from test_services import SHUTDOWN
+agent_pair = ocf_agents.agent_pair
 
 AT_SHUTDOWN = "[Unit]\nConflicts=shutdown.target\nBefore=shutdown.target\n"
 
@@ -25,7 +27,7 @@ def shut_down(c, count, timeout):
     return wait_for(stopped, timeout, "the units stop", 0.5)
 
 
-def test_the_retries_of_a_failed_stop_do_not_prolong_a_shutdown(agent_pair):  # noqa: F811
+def test_the_retries_of_a_failed_stop_do_not_prolong_a_shutdown(agent_pair):
     c = agent_pair
     c.start()
     c.wait_group("db", "alpha")

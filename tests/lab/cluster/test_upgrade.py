@@ -6,32 +6,9 @@ import shutil
 import pytest
 
 from lab import now, wait_for
-from lab.haven import CALM, havend_program
+from lab.haven import CALM
 from lab.tools import build
-
-
-
-def install(node, name, source=None, text=None):
-    """Puts a program in its place as a package manager does: a new file under the old name."""
-    path = os.path.join(os.path.dirname(node.program), name)
-    if text is None:
-        shutil.copy2(source, path + ".new")
-    else:
-        with open(path + ".new", "w", encoding="ascii") as f:
-            f.write("#!/bin/sh\n" + text)
-        os.chmod(path + ".new", 0o755)
-    os.rename(path + ".new", path)
-
-
-def release(name):
-    return os.path.join(os.path.dirname(havend_program()), name)
-
-
-def programs():
-    """All that a package installs beside havend."""
-    there = os.path.dirname(havend_program())
-    return [name for name in os.listdir(there) if name.startswith("haven") and os.path.isfile(release(name))
-            and os.access(release(name), os.X_OK)]
+from lab.upgrades import install, programs, release, restart
 
 
 def next_core():
@@ -52,19 +29,6 @@ def installed(cluster):
         return c
 
     return make
-
-
-def me(node):
-    return next(n for n in (node.status() or {"nodes": []})["nodes"] if n["self"])
-
-
-def restart(c, node):
-    """haven restart; returns when the cluster is well again. The process stays, its core is another."""
-    pid, boot, core = node.pid("supervisor"), me(node)["boot"], node.pid("core")
-    node.haven("restart")
-    assert node.running() and node.pid("supervisor") == pid
-    assert me(node)["boot"] == boot and node.pid("core") != core
-    c.wait_well()
 
 
 def told(c, text):

@@ -14,5 +14,5 @@ from .watch import Guard, Watcher
 __all__ = ["Asker", "ECHO_PORT", "Guard", "Lab", "Machine", "Process", "Prober", "SerialCable", "Watcher", "build",
            "built", "now", "start_echo", "tool", "wait_for"]
 
-# Test files import helpers from each other by name, whichever directory they are in.
+# The helper modules that lie beside the tests are imported by name, whichever directory they are in.
 sys.path += sorted({str(path.parent) for path in pathlib.Path(__file__).resolve().parents[1].rglob("test_*.py")})

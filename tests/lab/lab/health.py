@@ -34,3 +34,9 @@ def check_detected(c, fault, repair, code, **members):
     repair()
     wait_healthy(c)
     return problem
+
+
+def wait_cause(c, code, text, **members):
+    def listed(status):
+        return [p for p in problems(status, code, **members) if text in p["cause"]]
+    return listed(c.wait_status(listed, "%s names %r" % (code, text), None, DETECTION))[0]

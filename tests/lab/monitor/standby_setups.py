@@ -1,11 +1,14 @@
 """Four ordinary pairs with systemd: nginx, HAProxy, a router and PostgreSQL. alpha is active, and beta is the standby."""
+import json
 import os
 import shutil
+
+import pytest
 
 from lab import wait_for
 from lab.haven import NO_DEATH, haven_program, run
 from lab.server import UNITS
-from lab.tools import PG_VERSION
+from lab.tools import PG_VERSION, build
 from lab.witness import Witness
 
 VIP = "10.77.0.111"
@@ -82,6 +85,9 @@ SETUPS = {
     "router": (ROUTER, "address 10.77.0.111/24 { }\n    address 10.77.1.111/24 { }"),
     "database": (DATABASE, "postgresql main { data = /var/lib/postgresql/%s/main }\n    address 10.77.0.111/24 { }" % PG_VERSION),
 }
+NFT = "nft 'add table inet f; add chain inet f c { type filter hook %s priority 0; %s }'"
+needs_haproxy = pytest.mark.skipif(not os.path.exists("/usr/sbin/haproxy"), reason="haproxy is not installed")
+SLEEPER = "[Service]\nExecStart=/usr/bin/sleep infinity\n"
 
 
 def start_pair(lab, servers, name):
@@ -109,3 +115,10 @@ def start_pair(lab, servers, name):
     c.move_when_fit("shop", "alpha")
     c.wait_status(lambda s: s["health"] == "ok", "the cluster is healthy", None, 120)
     return c
+
+
+def inspect(machine, **request):
+    """Runs haven-inspect without havend, and returns its findings."""
+    reply = machine.run("sh", "-c", os.path.join(build(), "bin", "haven-inspect") + " 3>&1",
+                        input=json.dumps({"self": machine.name, **request})).stdout
+    return json.loads(reply)["findings"]

@@ -7,6 +7,7 @@ import shutil
 import pytest
 
 from lab import now, wait_for
+from lab.alerts import HOOK
 from lab.haven import STEADY, group_text, process_text
 from lab.probe import start_echo
 from lab.switch import Switch
@@ -133,17 +134,6 @@ alert journal { for = farm }
     assert down[:3] == ("down", farm, "1") and down[3].startswith("lab: down %s: tcp " % farm) and "refused" in down[3]
     assert up[:3] == ("up", farm, "5") and entries("HAVEN_ALERT=up") == [up]
     c.wait_status(lambda s: s["alerts"]["waiting"] == 0, "nothing waits")
-
-
-HOOK = """
-import http.server, socketserver, sys
-class Hook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        print(self.rfile.read(int(self.headers["Content-Length"])).decode(), flush=True)
-        self.send_response(204)
-        self.end_headers()
-socketserver.TCPServer((sys.argv[1], 8000), Hook).serve_forever()  # HTTPServer looks its own name up first
-"""
 
 
 def say(path):

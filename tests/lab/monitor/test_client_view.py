@@ -7,11 +7,12 @@ import threading
 import pytest
 
 from lab import now, wait_for
+from lab.configs import group
 from lab.haven import CALM
-from lab.health import DETECTION, problems, wait_cleared, wait_healthy, wait_problem
+from lab.health import DETECTION, problems, wait_cause, wait_cleared, wait_healthy, wait_problem
+from lab.nodes import sh
 from lab.rtnl import enter_namespace
-
-from test_standby_faults import NFT, VIP, group, wait_cause
+from standby_setups import NFT, VIP
 
 PORT = 7010
 CHECK = "check tcp { address = 127.0.0.1  port = %d  everywhere = yes }" % PORT
@@ -27,10 +28,6 @@ while True:
 CLOSE = NFT % ("input", "iif != lo tcp dport %d reject;" % PORT)
 EXCLUDE_NODES = NFT % ("input", "ip saddr { 10.77.0.1, 10.77.0.2 } tcp dport %d drop;" % PORT)
 OPEN = "nft delete table inet f"
-
-
-def sh(c, name, text):
-    return c.machine(name).run("sh", "-ec", text).stdout
 
 
 def start(cluster, *lines, prepare="true", earlier=None, **settings):

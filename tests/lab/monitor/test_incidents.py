@@ -6,16 +6,15 @@ import struct
 import pytest
 
 from lab import SerialCable, now, wait_for
+from lab.alerts import AFTERMATH, recorder
 from lab.haven import STEADY, group_text, haven_program, run
 from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT, start_echo
 from lab.tools import tool
-from lab.watched import CHECK, WEB, checks, leader, lines, quiet_for
+from lab.watched import CHECK, WEB, checks, leader, quiet_for
 from lab.witness import Witness
 
 pytestmark = pytest.mark.memory
-# Longer than a recovery takes to be confirmed and gathered, so that a further mail would have arrived.
-AFTERMATH = 15
 FLAP_PERIOD = int(os.environ.get("HAVEN_FLAP_SECONDS", "20"))  # 60 for a failure once a minute
 DIRECTOR = """
 group lb {
@@ -59,13 +58,6 @@ def mail_alert(post, more=""):
 
 def subjects(post):
     return [re.sub(r"\s+", " ", mail[0]) for mail in post.mails()]
-
-
-def recorder(lab, name, settings=""):
-    """Returns an alert section, and a function that returns its notifications as "TYPE KIND SUBJECT"."""
-    path = os.path.join(lab.directory, name)
-    command = "/bin/sh -c 'echo $HAVEN_ALERT $HAVEN_EVENT $HAVEN_SUBJECT >>%s'" % path
-    return 'alert exec { name = %s  command = "%s"  %s }\n' % (name, command, settings), lambda: lines(path)
 
 
 def start(c):

@@ -1,5 +1,4 @@
 """Checks against the real servers of Debian, each up, slow, frozen, dead, and replaced by something else that listens."""
-import json
 import os
 import pwd
 import re
@@ -9,9 +8,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import single_checks
 from lab import relay, wait_for
-from lab.haven import haven_program
 from lab.tools import PG_BIN, run, server_program
+from single_checks import family, look, look_at_all, look_until, signal_all
+
+machine = single_checks.machine
 
 GARBAGE = """
 import socket, sys, threading
@@ -202,68 +204,6 @@ SERVERS = {
                     prepare=["env", "TMPDIR={d}", "/usr/bin/mariadb-install-db", "--no-defaults", "--datadir={d}/data",
                              "--auth-root-authentication-method=normal", "--skip-test-db"], says="'1'"),
 }
-
-
-@pytest.fixture
-def machine(lab):
-    made = lab.add_client("server")
-    os.chmod(lab.directory, 0o755)
-    os.chmod(made.directory, 0o755)
-    # Alone in the world: a server that looks up its client's name is told at once that it cannot.
-    for link in made.run("ip", "-o", "link").stdout.splitlines():
-        name = link.split()[1].split("@")[0].rstrip(":")
-        if name != "lo":
-            made.run("ip", "link", "set", name, "down")
-    return made
-
-
-def look(machine, kind, words, timeout="10s"):
-    """What one look says."""
-    timed = "" if "timeout" in words else "timeout = " + timeout
-    text = "%s { interval = 60s  %s\n%s }" % (kind, timed, words)
-    done = machine.run(haven_program(), "checks", "--json", "--try", text, check=False, timeout=60)
-    assert done.stdout, done.stderr
-    return json.loads(done.stdout)
-
-
-def look_at_all(machine, rows):
-    """Of (kind, words, reason[, seconds]): each look has that reason, or one of "this or that", and took so long at least; all of them at once."""
-    with ThreadPoolExecutor(8) as pool:
-        seen = list(pool.map(lambda row: look(machine, row[0], row[1], timeout="30s"), rows))
-    wrong = [(row, one) for row, one in zip(rows, seen)
-             if one["reason"] not in row[2].split(" or ") or one["took_us"] < (row[3:] or (0,))[0] * 1000000]
-    assert not wrong, "\n".join(map(str, wrong))
-
-
-def look_until(machine, kind, words, reason, what):
-    last = {}
-
-    def seen():
-        last.update(look(machine, kind, words))
-        return last["reason"] == reason
-    wait_for(seen, 60, lambda: "%s: %s" % (what, last))
-
-
-def family(pid):
-    """The process and all below it, as the host numbers them."""
-    found = [pid]
-    for parent in found:
-        try:
-            for thread in os.listdir("/proc/%d/task" % parent):
-                with open("/proc/%d/task/%s/children" % (parent, thread), encoding="ascii") as f:
-                    found += [int(child) for child in f.read().split()]
-        except (FileNotFoundError, ProcessLookupError):
-            pass  # it has just ended
-    return found
-
-
-def signal_all(pids, number):
-    """To those that are still there: a server's children come and go."""
-    for pid in pids:
-        try:
-            os.kill(pid, number)
-        except ProcessLookupError:
-            pass
 
 
 @pytest.mark.parametrize("kind", SERVERS)

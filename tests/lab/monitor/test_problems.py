@@ -7,11 +7,11 @@ import pytest
 
 from lab import wait_for
 from lab.browser import CHROMIUM, Browser
+from lab.dashboard import PAGE, fetch
 from lab.health import wait_healthy, wait_problem
 from lab.probe import start_echo
 from lab.tools import run
 from lab.watched import CHECK, WEB, leader, lines
-from test_web import PAGE, fetch
 
 ALERTS = """
 web { address = {127.0.0.1} }

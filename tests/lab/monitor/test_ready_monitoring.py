@@ -7,17 +7,15 @@ import pytest
 
 import databases_haven
 from lab import wait_for
+from lab.alerts import HOOK
+from lab.dashboard import LOCAL, fetch, wait_answer
 from lab.haven import CALM, NO_DEATH
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
 from lab.probe import start_echo
 from lab.tools import tool
 from lab.watched import CHECK, WEB
 
-from test_alerts import HOOK
-from test_web import fetch
-
 pytestmark = pytest.mark.memory
-LOCAL = "http://127.0.0.1:6942"
 OCCUPY_PORT = """
 import socket, time
 while True:
@@ -58,11 +56,6 @@ def reload_all(c, text):
     c.reconfigure(text)
     for name in c.nodes:
         c[name].haven("reload")
-
-
-def wait_answer(machine, path, status):
-    return wait_for(lambda: (answer := fetch(machine, LOCAL + path))[0] == status and answer[1], 90,
-                    lambda: "%s answers %d on %s: %s" % (path, status, machine.name, fetch(machine, LOCAL + path)))
 
 
 def test_alerts_that_could_not_be_delivered_are_found_before_they_are_needed(lab, cluster, post):

@@ -10,13 +10,12 @@ import pytest
 
 from databases_hand import missing
 from lab import now, wait_for
+from lab.configs import group
 from lab.haven import CALM
-from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
+from lab.health import DETECTION, wait_cause, wait_cleared, wait_healthy, wait_problem
 from lab.seed import choose_seed
 from lab.tools import PG_VERSION, build, tool
-
-from standby_setups import start_pair
-from test_standby_faults import NFT, SLEEPER, group, inspect, needs_haproxy, wait_cause
+from standby_setups import NFT, SLEEPER, inspect, needs_haproxy, start_pair
 
 pytestmark = pytest.mark.memory
 

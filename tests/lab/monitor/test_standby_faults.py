@@ -4,19 +4,18 @@ import os
 
 import pytest
 
+import nginx_farm
 from lab import wait_for
+from lab.configs import group
 from lab.haven import CALM, group_text
-from lab.health import DETECTION, problems, wait_cleared, wait_healthy, wait_problem
-from lab.tools import build
-
-from test_balance import farm  # noqa: F401
+from lab.health import DETECTION, problems, wait_cause, wait_cleared, wait_healthy, wait_problem
+from standby_setups import NFT, SLEEPER, VIP, inspect, needs_haproxy
 
 pytestmark = pytest.mark.memory
+farm = nginx_farm.farm
 
-VIP = "10.77.0.111"
 RELOAD = "; systemctl daemon-reload"
 DROP_IN = "mkdir -p /etc/systemd/system/{0}.service.d; printf '{1}\\n' >/etc/systemd/system/{0}.service.d/site.conf" + RELOAD
-NFT = "nft 'add table inet f; add chain inet f c { type filter hook %s priority 0; %s }'"
 WEB = """group web {
     nodes = {alpha, beta}
     failback = manual
@@ -30,26 +29,7 @@ PREPARE = """echo shop >/var/www/html/index.html; sed -i 's/^worker_processes.*/
 mkdir -p /etc/haproxy; printf 'frontend f\\n mode http\\n bind :8080\\n http-request return status 200\\n' >/etc/haproxy/haproxy.cfg
 """
 HAPROXY = "[Service]\nEnvironment=CONFIG=/etc/haproxy/haproxy.cfg\nExecStart=/usr/sbin/haproxy -Ws -f $CONFIG $EXTRAOPTS\nType=notify\n"
-needs_haproxy = pytest.mark.skipif(not os.path.exists("/usr/sbin/haproxy"), reason="haproxy is not installed")
-SLEEPER = "[Service]\nExecStart=/usr/bin/sleep infinity\n"
 LISTENER = "[Service]\nExecStart=/usr/bin/python3 -m http.server 80\n"
-
-
-def group(name, *lines):
-    return "group %s {\n    nodes = {alpha, beta}\n%s}\n" % (name, "".join("    %s\n" % line for line in lines))
-
-
-def wait_cause(c, code, text, **members):
-    def listed(status):
-        return [p for p in problems(status, code, **members) if text in p["cause"]]
-    return listed(c.wait_status(listed, "%s names %r" % (code, text), None, DETECTION))[0]
-
-
-def inspect(machine, **request):
-    """Runs haven-inspect without havend, and returns its findings."""
-    reply = machine.run("sh", "-c", os.path.join(build(), "bin", "haven-inspect") + " 3>&1",
-                        input=json.dumps({"self": machine.name, **request})).stdout
-    return json.loads(reply)["findings"]
 
 
 def recorder(lab):
@@ -191,7 +171,7 @@ def test_the_remedies_name_a_blocked_heartbeat_port_and_the_silent_node(cluster)
              DETECTION, lambda: c["beta"].haven("status", check=False).stdout + c["alpha"].haven("status", check=False).stdout)
 
 
-def test_an_alert_reports_real_servers_by_default(lab, farm):  # noqa: F811
+def test_an_alert_reports_real_servers_by_default(lab, farm):
     alert, count = recorder(lab)
     f = farm()
     c = f.cluster

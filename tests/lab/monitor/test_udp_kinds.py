@@ -5,8 +5,11 @@ import signal
 
 import pytest
 
+import single_checks
 from lab import wait_for
-from test_kinds import family, look, look_at_all, look_until, machine, signal_all
+from single_checks import family, look, look_at_all, look_until, signal_all
+
+machine = single_checks.machine
 
 KAMAILIO = """
 children=1

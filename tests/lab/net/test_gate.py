@@ -14,7 +14,7 @@ from lab.haven import NO_DEATH, group_text, havend_program
 from lab.host import require_packet_filters
 from lab.probe import LATE
 from lab.tools import run
-from test_upgrade import install, programs, release
+from lab.upgrades import install, programs, release
 
 pytestmark = pytest.mark.memory
 DEAD = {"dead": "2s"}  # from here on another node may take over

@@ -10,12 +10,12 @@ import threading
 import pytest
 
 from lab import Asker, now, wait_for
+from lab.files import program
 from lab.gate import CLSACT_ONLY
 from lab.haven import NAMES, haven_program
 from lab.health import wait_cleared, wait_problem
 from lab.rtnl import enter_namespace
 from lab.tools import run
-from test_detach import program
 
 PORT = 7010
 ADDRESSES = {4: ("10.77.0.111", 24), 6: ("fd77::111", 64)}

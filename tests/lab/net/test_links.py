@@ -6,19 +6,12 @@ import pytest
 
 from lab import now, wait_for
 from lab.haven import CALM, OWN, Cluster, group_text, haven_program
+from lab.nodes import lay_cable
 from lab.rtnl import socket_in
+from lab.status import link_states, refused
 from lab.tools import run
 
 PORT = 694
-
-
-def link_states(status, name):
-    return [link["state"] for node in status["nodes"] if node["name"] == name for link in node["links"]]
-
-
-def refused(c, name):
-    """{reason: count}"""
-    return {r["reason"]: r["count"] for r in c[name].status()["refused"]}
 
 
 @pytest.mark.timing
@@ -50,14 +43,6 @@ def test_an_own_address_that_is_not_there_is_named(pair):
     for what, text in ("del", "no interface has this node's heartbeat address 10.77.1.2"), ("add", ""):
         beta.run("ip", "addr", what, "10.77.1.2/24", "dev", "back")
         wait_for(lambda text=text: own_text() == text, 10, lambda text=text: "%r, not %r" % (text, own_text()))
-
-
-def lay_cable(c):
-    """From alpha to beta, with link-local addresses alone."""
-    ends = [c.machine(name) for name in ("alpha", "beta")]
-    run("ip", "-n", ends[0].netns, "link", "add", "cross", "type", "veth", "peer", "name", "cross", "netns", ends[1].netns)
-    for machine, address in zip(ends, ("fe80::a", "fe80::b")):
-        c.lab.batch(machine.netns, ["link set cross up", "addr add %s/64 dev cross nodad" % address])
 
 
 def test_a_cable_without_addresses_is_a_link(cluster):

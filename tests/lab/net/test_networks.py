@@ -7,11 +7,11 @@ import signal
 
 import pytest
 
+from database_copies import Copies
 from lab import wait_for
 from lab.haven import NO_DEATH, haven_program
 from lab.health import wait_problem
 from lab.tools import run
-from test_copies import Copies
 
 pytestmark = pytest.mark.memory
 FAR = "203.0.113.5"

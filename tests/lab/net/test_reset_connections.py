@@ -11,13 +11,13 @@ import pytest
 
 from clouds import Site as CloudSite
 from lab import wait_for
+from lab.files import program
 from lab.haven import NAMES, haven_program
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
+from lab.nodes import lay_cable
 from lab.routing import PROGRAMS, VIP, VIP6, RoutedNetwork
 from lab.rtnl import enter_namespace
 from lab.tools import run
-from test_detach import program
-from test_links import lay_cable
 
 PORT, PUBLISHED = 7010, 8080
 ADDRESSES = ("10.77.0.111", "fd77::111")

@@ -2,8 +2,7 @@
 import pytest
 
 from lab import SerialCable, now, wait_for
-
-from test_links import link_states, refused
+from lab.status import link_states, refused
 
 
 @pytest.fixture

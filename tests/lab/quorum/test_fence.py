@@ -1,10 +1,9 @@
 """Data that must not be twice: its silent node is powered off first, or a person says that it is off."""
-import signal
-
 import pytest
 
 from lab import now, wait_for
 from lab.haven import group_text, process_text
+from lab.pauses import freeze_machine
 
 pytestmark = pytest.mark.memory
 
@@ -21,12 +20,6 @@ def data_pair(cluster, switch):
         return c
 
     return make
-
-
-def freeze_machine(c, name):
-    """Every process of it, as when a machine stands still; returns when."""
-    machine = c.machine(name)
-    return machine.kill(machine.processes(), signal.SIGSTOP)
 
 
 def echo_runs(c, name):

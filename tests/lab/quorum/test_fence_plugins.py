@@ -3,12 +3,11 @@ import os
 
 import pytest
 
+from lab.files import write
 from lab.haven import NO_DEATH, group_text, process_text
 from lab.health import problems, wait_healthy, wait_problem
+from lab.pauses import freeze_machine
 from lab.switch import Switch
-
-from test_fence import freeze_machine
-from test_ready_fencing import write
 
 needs_glue = pytest.mark.skipif(not os.path.exists("/usr/sbin/stonith"), reason="the package cluster-glue is not installed")
 

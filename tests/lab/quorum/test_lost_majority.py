@@ -10,16 +10,11 @@ from lab import wait_for
 from lab.haven import group_text, haven_program, run
 from lab.health import wait_healthy, wait_problem
 from lab.remedies import follow, printed, run_on
-from lab.tools import ROOT
 from lab.witness import Witness
+from manual_page import procedure
 from mirror_site import PATIENCE, Site
 
 pytestmark = pytest.mark.memory
-
-
-def procedure(page, heading):
-    with open(os.path.join(ROOT, "docs", page), encoding="utf-8") as f:
-        return re.search(r"(?s)# %s\n.*?```sh\n(.*?)```" % heading, f.read())[1]
 
 
 def lose(c, *names):

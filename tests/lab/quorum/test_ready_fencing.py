@@ -6,6 +6,7 @@ import signal
 import pytest
 
 from lab import wait_for
+from lab.files import write
 from lab.gate import CLSACT_ONLY
 from lab.haven import NO_DEATH, group_text, haven_program
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
@@ -27,13 +28,6 @@ echo "$action" >> "$0.calls"
 [ -e "$0.off" ] && { echo "Status: OFF"; exit 2; }
 exit 0
 """
-
-
-def write(path, text="", mode=0o600):
-    with open(path + ".new", "w", encoding="ascii") as f:
-        f.write(text)
-    os.chmod(path + ".new", mode)
-    os.rename(path + ".new", path)
 
 
 class Device:

@@ -10,13 +10,11 @@ import sys
 import pytest
 
 from lab import wait_for
+from lab.configs import take
 from lab.tools import ROOT, run
+from lab.units import unit_of_debian
+from ocf_agents import needs_agents
 
-from test_changeover import unit_of_debian
-from test_import import take
-from test_ocf import AGENTS
-
-needs_agents = pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package resource-agents is not installed")
 ADDRESS = "10.77.0.150"
 HERE = {"10.0.0.111": ADDRESS, "10.0.0.0/24": "10.77.0.0/24", "10.0.0.3": ADDRESS,
         "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4": "/var/disk", "/dev/sdb1": "/var/disk"}

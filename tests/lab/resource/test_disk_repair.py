@@ -2,10 +2,13 @@
 import os
 import re
 
+import shared_disks
 from lab import wait_for
+from lab.nodes import sh
 from lab.remedies import PATIENCE, follow
 
-from test_ready_storage import attach, sh, shared  # noqa: F401 (fixtures)
+attach = shared_disks.attach
+shared = shared_disks.shared
 
 
 def damage(make_cluster, settings=""):
@@ -30,7 +33,7 @@ def check_count(c):
     return sum(c[name].log().count("running e2fsck") for name in c.nodes)
 
 
-def test_repair_is_undisturbed_by_restarts_of_havend(shared, lab):  # noqa: F811
+def test_repair_is_undisturbed_by_restarts_of_havend(shared, lab):
     c = damage(shared, "on-failure = fence")
     command = wait_text(c, "alpha", "'(e2fsck .*?)' on alpha")[1]
     wait_text(c, "beta", "'haven status' on alpha")
@@ -60,7 +63,7 @@ def test_repair_is_undisturbed_by_restarts_of_havend(shared, lab):  # noqa: F811
     c.move_when_fit("files", "beta")
 
 
-def test_repair_moves_to_the_survivor_only_by_command(shared):  # noqa: F811
+def test_repair_moves_to_the_survivor_only_by_command(shared):
     c = damage(shared)
     wait_text(c, "beta", "'haven status' on alpha")
     c.power_cut("alpha")

@@ -1,14 +1,10 @@
 """A disk that two servers see, and a file system on it that goes with its group."""
-import os
-import subprocess
-
-import pytest
-
+import shared_disks
 from lab import wait_for
-from lab.tools import run
+from lab.events import told
+from lab.status import resource
 
-from test_ocf import told
-from test_services import resource
+disk = shared_disks.disk
 
 GROUP = """group files {
     nodes = {alpha, beta}
@@ -19,28 +15,6 @@ GROUP = """group files {
 
 
 LARGE = GROUP.replace("device = /var/disk", "device = /var/disk  stop-timeout = 1s")
-
-
-def losetup(*words):
-    return subprocess.run(["losetup", *words], capture_output=True, text=True, check=False)
-
-
-@pytest.fixture
-def disk(lab):
-    """disk(server) -> its device: each has its own way to the same disk, and a cache of its own, as machines have."""
-    if losetup("-f").returncode != 0:
-        pytest.skip("there are no loop devices")
-    image, made = os.path.join(lab.directory, "array"), []
-    run("truncate", "-s", "600M", image)
-    run("mkfs.ext4", "-q", "-O", "mmp", "-E", "mmp_update_interval=1", image)
-
-    def attach(server):
-        made.append(losetup("-f", "--show", image).stdout.strip())
-        os.symlink(made[-1], server.root + "/var/disk")
-
-    yield attach
-    for device in made:
-        losetup("-d", device)
 
 
 def test_a_file_system_goes_with_its_group(servers, switch, disk):

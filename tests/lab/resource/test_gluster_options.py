@@ -2,7 +2,9 @@
 import os
 import struct
 
-from test_gluster import GROUP, PATIENCE, PLACE, PREPARE, pytestmark, wait_mounted  # noqa: F401
+from gluster_cluster import GROUP, PATIENCE, PLACE, PREPARE, needs_gluster, wait_mounted
+
+pytestmark = needs_gluster
 
 ANY = 0xffffffff
 

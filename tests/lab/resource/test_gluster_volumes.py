@@ -1,16 +1,13 @@
 """Two volumes of GlusterFS, in two groups: one glusterd serves both."""
-import shutil
-
 import pytest
 
+from gluster_cluster import GROUP, PATIENCE, PLACE, PREPARE, needs_gluster, reinstall, wait_mounted
 from lab import wait_for
-
-from test_gluster import GROUP, PATIENCE, PLACE, PREPARE, reinstall, wait_mounted
-from test_ocf import told
+from lab.events import told
 
 VOLUMES = {"shared": "pictures", "post": "letters"}
 
-pytestmark = pytest.mark.skipif(not shutil.which("glusterd"), reason="glusterfs-server is not installed")
+pytestmark = needs_gluster
 
 
 @pytest.fixture

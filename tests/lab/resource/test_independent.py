@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from lab import wait_for
+from lab.events import wait_code
+from lab.files import program
 from lab.haven import CALM, ECHO_PORT, group_text, haven_program, process_text
 from lab.health import problems, wait_cleared, wait_problem
-from test_detach import program
-from test_freeze import wait_code
 
 pytestmark = pytest.mark.memory
 

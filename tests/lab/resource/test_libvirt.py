@@ -16,8 +16,7 @@ import pytest
 from lab import wait_for
 from lab.haven import NO_DEATH
 from lab.rtnl import socket_in
-
-from test_ocf import AGENTS
+from ocf_agents import AGENTS
 
 DRIVERS = glob.glob("/usr/lib/*/libvirt/connection-driver/libvirt_driver_qemu.so")
 pytestmark = pytest.mark.skipif(

@@ -7,15 +7,16 @@ import threading
 
 import pytest
 
+import shared_disks
 from lab import wait_for
 from lab.health import wait_healthy, wait_problem
+from lab.nodes import sh
 from lab.rtnl import socket_in
 from lab.switch import Switch
 
-from test_ready_storage import attach, sh  # noqa: F401
-
 pytestmark = pytest.mark.skipif(not all(map(shutil.which, ("ganesha.nfsd", "rpcbind", "rpc.statd"))),
                                 reason="nfs-ganesha, rpcbind or nfs-common is not installed")
+attach = shared_disks.attach
 
 VIP, VIP6 = "10.77.0.150", "fd77::150"
 GROUP = """group files {
@@ -103,7 +104,7 @@ class Client:
 
 
 @pytest.fixture
-def pair(lab, cluster, attach):  # noqa: F811
+def pair(lab, cluster, attach):
     """Not started. Only alpha runs rpcbind."""
     switch = Switch(lab)
     c = switch.cluster = cluster(arbiter="none", service=None, extra=switch.text(), groups=[GROUP])

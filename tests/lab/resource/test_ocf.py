@@ -8,28 +8,17 @@ import re
 import pytest
 
 from lab import wait_for
+from lab.events import told, wait_told
 from lab.haven import haven_program
+from lab.status import resource
 from lab.tools import run
-
 from agents import RUN, Agent, chosen
-from test_services import resource
+from ocf_agents import AGENTS, needs_agents
 
-AGENTS = "/usr/lib/ocf/resource.d/heartbeat"
-pytestmark = pytest.mark.skipif(not os.path.isdir(AGENTS), reason="the package resource-agents is not installed")
+pytestmark = needs_agents
 
 # Some agents run `su - root`. The profile of the host's root user may hang, or leave a lock behind when a server loses power.
 NO_PROFILE = "for f in /root/.bash_profile /root/.profile; do [ ! -f $f ] || mount --bind /dev/null $f; done"
-
-
-def told(node, *words):
-    """Texts of all the node's events that have all of these words."""
-    lines = node.haven("events", "--json", "-n", "1000").stdout.splitlines()
-    texts = [" ".join(str(v) for v in json.loads(line).values()) for line in lines if line.startswith("{")]
-    return [t for t in texts if all(w in t for w in words)]
-
-
-def wait_told(node, *words):
-    wait_for(lambda: told(node, *words), 20, "%s tells %s" % (node.name, words), 0.3)
 
 
 def test_every_agent_describes_itself():

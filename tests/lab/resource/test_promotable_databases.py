@@ -2,21 +2,26 @@
 import os
 import subprocess
 
+import pytest
+
+import promotable_pair
+from agents import PG_BIN
 from lab import wait_for
+from lab.events import told
 from lab.haven import haven_program
 from lab.health import wait_problem
 from lab.seed import ROUNDS
+from lab.status import resource
 from lab.tools import run
+from ocf_agents import needs_agents
+from promotable_configs import MADE, MARIADB, MY_CNF, PAF, PGSQL, needs_mariadb, needs_paf
+from promotable_pair import FORKS, HOSTS, VIP, check_switchovers, move, needs_forks, other, wait_replica
 
-from agents import PG_BIN
-from test_ocf import told
-from test_promotable import MADE, MARIADB, MY_CNF, PAF, PGSQL, needs_mariadb, needs_paf
-from test_promotable_data import FORKS, HOSTS, VIP, check_switchovers, move, needs_forks, other, wait_replica
-from test_promotable_data import pytestmark, start  # noqa: F401
-from test_services import resource
+pytestmark = [pytest.mark.memory, needs_agents]
+start = promotable_pair.start
 
 
-def start_postgresql(lab, start, group, setup=""):  # noqa: F811
+def start_postgresql(lab, start, group, setup=""):
     made = lab.directory + "/pg"
     run("sh", "-c", "chmod 711 {2} && install -d -o postgres {0} && cd / && "
         "setpriv --reuid postgres --regid postgres --clear-groups {1}/initdb -N --wal-segsize=1 -A trust -D {0} >/dev/null".format(
@@ -42,7 +47,7 @@ def read_rows(node):
     return node.sh(PSQL + "'select n from t'").stdout
 
 
-def test_switchovers_of_pgsql_lose_nothing(lab, start):  # noqa: F811
+def test_switchovers_of_pgsql_lose_nothing(lab, start):
     def unlock_and_move(c, source):
         """The agent restarts a former primary only after an administrator has removed its lock file."""
         c[source].sh("rm /var/pg-notes/PGSQL.lock")
@@ -53,13 +58,13 @@ def test_switchovers_of_pgsql_lose_nothing(lab, start):  # noqa: F811
 
 
 @needs_paf
-def test_switchovers_of_pgsqlms_lose_nothing(lab, start):  # noqa: F811
+def test_switchovers_of_pgsqlms_lose_nothing(lab, start):
     c = start_postgresql(lab, start, PAF, PAF_SETUP)
     check_switchovers(c, "postgresql", "pg", read_rows, [move] * ROUNDS)
 
 
 @needs_paf
-def test_pgsqlms_replica_is_promoted_after_a_crash_of_the_primary(lab, start):  # noqa: F811
+def test_pgsqlms_replica_is_promoted_after_a_crash_of_the_primary(lab, start):
     c = start_postgresql(lab, start, PAF, PAF_SETUP)
     first = c.owner("db")
     wait_replica(c, other(first), "pg")
@@ -70,7 +75,7 @@ def test_pgsqlms_replica_is_promoted_after_a_crash_of_the_primary(lab, start):  
 
 
 @needs_paf
-def test_pgsqlms_primary_recovers_after_a_power_cut_of_all_nodes(lab, start):  # noqa: F811
+def test_pgsqlms_primary_recovers_after_a_power_cut_of_all_nodes(lab, start):
     c = start_postgresql(lab, start, PAF, PAF_SETUP)
     first = c.owner("db")
     wait_replica(c, other(first), "pg")
@@ -86,7 +91,7 @@ def test_pgsqlms_primary_recovers_after_a_power_cut_of_all_nodes(lab, start):  #
 
 
 @needs_paf
-def test_replaced_pgsqlms_primary_neither_returns_nor_blocks_after_a_power_cut(lab, start):  # noqa: F811
+def test_replaced_pgsqlms_primary_neither_returns_nor_blocks_after_a_power_cut(lab, start):
     c = start_postgresql(lab, start, PAF, PAF_SETUP)
     first = c.owner("db")
     second = other(first)
@@ -104,7 +109,7 @@ def test_replaced_pgsqlms_primary_neither_returns_nor_blocks_after_a_power_cut(l
     assert read_rows(c[second]) == "1\n"
 
 
-def start_mariadb(lab, start, group):  # noqa: F811
+def start_mariadb(lab, start, group):
     with open(lab.directory + "/my.cnf", "w", encoding="ascii") as f:
         f.write(MY_CNF % 1)
     run("bash", "-ec", MADE.format(lab.directory))
@@ -116,7 +121,7 @@ SQL = "mariadb -u root -S /run/my/socket -Ne "
 
 
 @needs_mariadb
-def test_switchover_of_the_mysql_agent_needs_a_replica_that_replicates(lab, start):  # noqa: F811
+def test_switchover_of_the_mysql_agent_needs_a_replica_that_replicates(lab, start):
     c = start_mariadb(lab, start, MARIADB.replace("heartbeat:mariadb", "heartbeat:mysql").replace('node_list = "alpha beta"', ""))
     first = c.owner("db")
     second = other(first)
@@ -132,7 +137,7 @@ def test_switchover_of_the_mysql_agent_needs_a_replica_that_replicates(lab, star
 
 
 @needs_mariadb
-def test_replica_of_the_mariadb_agent_takes_over_without_a_score(lab, start):  # noqa: F811
+def test_replica_of_the_mariadb_agent_takes_over_without_a_score(lab, start):
     """The agent gives a replica no score while there is a primary."""
     def crash(c, source):
         wait_for(lambda: read(other(source)) == read(source), 60, "the replica is up to date")
@@ -153,7 +158,7 @@ def test_replica_of_the_mariadb_agent_takes_over_without_a_score(lab, start):  #
 
 
 @needs_mariadb
-def test_replica_of_the_mariadb_agent_takes_over_from_a_node_in_standby(lab, start):  # noqa: F811
+def test_replica_of_the_mariadb_agent_takes_over_from_a_node_in_standby(lab, start):
     c = start_mariadb(lab, start, MARIADB)
     first = c.owner("db")
     wait_for(lambda: resource(c[other(first)], "my", "db")["text"].startswith("replicating"), 120, "the replica replicates")

@@ -1,19 +1,13 @@
 """Readiness matrix: programs, users, directories, systemd units and resource agents."""
 from lab import wait_for
+from lab.configs import group
+from lab.files import DAEMON, INIT_SCRIPT, install
 from lab.hang import Hang
 from lab.haven import CALM
 from lab.health import DETECTION, problems, wait_healthy, wait_problem
 from lab.server import SLEEP
 from lab.switch import Switch
 
-DAEMON = "#!/bin/sh\nexec sleep infinity\n"
-INIT_SCRIPT = """#!/bin/sh
-case $1 in
-start) touch /run/started ;;
-stop) rm -f /run/started ;;
-status) test -e /run/started || exit 3 ;;
-esac
-"""
 # called as heartbeat's script of that name: DEVICE DIRECTORY ACTION
 MOUNT_SCRIPT = """#!/bin/sh
 case $3 in
@@ -45,14 +39,6 @@ esac
 
 def sh(c, name, text):
     c.machine(name).run("sh", "-ec", text)
-
-
-def install(machine, path, text):
-    machine.run("sh", "-ec", 'mkdir -p "${0%/*}"; cat >"$0"; chmod 755 "$0"', path, input=text)
-
-
-def group(name, *resources):
-    return "group %s {\n    nodes = {alpha, beta}\n%s}\n" % (name, "".join("    %s\n" % r for r in resources))
 
 
 def private_files(machine):

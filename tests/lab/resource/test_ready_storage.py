@@ -4,21 +4,22 @@ import os
 import shutil
 import signal
 import struct
-import subprocess
 
 import pytest
 
+import shared_disks
+from database_copies import DATA, HOME, Copies
+from gluster_cluster import BRICK, GROUP, PATIENCE, PLACE, PREPARE, wait_mounted
 from lab import wait_for
+from lab.dashboard import wait_answer
 from lab.health import problems, wait_healthy, wait_problem
-from lab.switch import Switch
-from lab.tools import built, run
+from lab.nodes import sh
+from lab.tools import built
 from lab.watched import quiet_for
+from mirror_site import BUSY, WWW, Site, service
 
-from mirror_site import WWW, Site
-from test_copies import DATA, HOME, Copies
-from test_gluster import BRICK, GROUP, PATIENCE, PLACE, PREPARE, wait_mounted
-from test_mirror_losses import BUSY, service
-from test_ready_monitoring import wait_answer
+attach = shared_disks.attach
+shared = shared_disks.shared
 
 DISKS = ["missing", "protected", "unreadable", "blank", "file", "busy"]
 VFS_MODULES = glob.glob("/usr/lib*/ganesha/libfsalvfs.so") + glob.glob("/usr/lib/*/ganesha/libfsalvfs.so")
@@ -41,10 +42,6 @@ printf '%s\\n' '#!/bin/bash' 'exec -a "$0" /srv/mariadbd "$@" --binlog-ignore-db
 chmod 755 /srv/wrapper; mount --bind /srv/wrapper /usr/sbin/mariadbd"""
 
 
-def sh(c, name, script):
-    return c.machine(name).run("sh", "-ec", script).stdout
-
-
 def check_switchover(c, group, target):
     """Moves the group, and checks that no node confirms a problem until the cluster is healthy again."""
     def has_settled(status):
@@ -54,48 +51,6 @@ def check_switchover(c, group, target):
 
     c.haven("move", group, target, "--no-wait")
     c.wait_status(has_settled, "%s has moved to %s" % (group, target), timeout=180)
-
-
-@pytest.fixture
-def attach(lab):
-    """attach(name) -> a new loop device for the disk image of that name, which is created at its first use."""
-    if subprocess.run(["losetup", "-f"], capture_output=True, check=False).returncode != 0:
-        pytest.skip("there are no loop devices")
-    devices = []
-
-    def make(name, size="16M", mkfs=True, options=()):
-        image = os.path.join(lab.directory, name + ".image")
-        if not os.path.exists(image):
-            run("truncate", "-s", size, image)
-            if mkfs:
-                run("mkfs.ext4", "-q", image)
-        devices.append(run("losetup", "-f", "--show", *options, image).strip())
-        return devices[-1]
-
-    yield make
-    for device in devices:
-        subprocess.run(["losetup", "-d", device], check=False)
-
-
-@pytest.fixture
-def shared(lab, cluster, attach):
-    """shared(resources, disks) -> a healthy pair whose group "files" runs on alpha. Each disk is /run/NAME on both nodes."""
-    switch = Switch(lab)
-
-    def make(resources, disks):
-        c = switch.cluster = cluster(arbiter="none", service=None, extra=switch.text(),
-                                     groups=["group files {\n nodes = {alpha, beta}\n failback = manual\n %s\n}\n" % resources])
-        for name in c.nodes:
-            sh(c, name, "mount -t tmpfs none /mnt; echo 127.0.0.1 localhost %s >/run/hosts; mount --bind /run/hosts /etc/hosts" % name)
-            for disk in disks:
-                sh(c, name, "ln -s %s /run/%s" % (attach(disk), disk))
-        c.start(timeout=120)
-        c.move_when_fit("files", "alpha")
-        wait_healthy(c)
-        return c
-
-    yield make
-    switch.end()
 
 
 def test_the_standby_checks_its_disks_and_mount_points(shared, attach):

@@ -6,15 +6,17 @@ import pytest
 
 import databases
 import databases_haven
+import shared_disks
 from databases_haven import ENGINES, GROUP
 from lab import wait_for
 from lab.health import problems, wait_healthy, wait_problem
+from lab.nodes import sh
 from lab.remedies import PATIENCE, printed, run_on
 from mirror_site import WWW, Site
 
-from test_ready_storage import attach, sh, shared  # noqa: F401 (fixtures)
-
 pytestmark = pytest.mark.memory
+attach = shared_disks.attach
+shared = shared_disks.shared
 
 # Exits while the file "broken" exists. Returns 500 after a request for /break, and while the file "backend-down" exists.
 SHOP = '''import http.server, os, socketserver, sys
@@ -188,7 +190,7 @@ def break_service(lab, make_cluster):
     return c, wait_held(c)
 
 
-def test_the_operator_can_repair_the_disk_of_a_service_that_starts_nowhere(lab, shared):  # noqa: F811
+def test_the_operator_can_repair_the_disk_of_a_service_that_starts_nowhere(lab, shared):
     c, holder = break_service(lab, shared)
     assert "script export did not start" in wait_problem(c, "resource-failed", node=holder)["cause"]
     assert wait_problem(c, "group-failed")["severity"] == "service-down"
@@ -199,7 +201,7 @@ def test_the_operator_can_repair_the_disk_of_a_service_that_starts_nowhere(lab, 
     assert shell.alive()
 
 
-def test_the_commands_in_the_status_of_a_held_group_work(lab, shared):  # noqa: F811
+def test_the_commands_in_the_status_of_a_held_group_work(lab, shared):
     c, holder = break_service(lab, shared)
     other = "alpha" if holder == "beta" else "beta"
     [maintenance] = printed(c, holder, "marked-failed", "maintenance")

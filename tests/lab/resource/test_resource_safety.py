@@ -1,41 +1,19 @@
 """Reloads, maintenance and failed stops never let a resource run twice or write to the wrong place."""
-import os
-
 import pytest
 
+import ocf_agents
+import shared_disks
 from lab import wait_for
-from lab.switch import Switch
+from lab.nodes import sh
+from ocf_agents import THING
 
-from test_filesystem import disk  # noqa: F401
+agent_pair = ocf_agents.agent_pair
+disk = shared_disks.disk
 
-# Its state is a file in /run/thing. There, ACTION.exit replaces an action with an exit status. If the file "needs" exists, the
-# resource ends with the process that locks "daemon", and every action fails without that process.
-AGENT = """#!/bin/sh
-[ "$1" = meta-data ] && { echo '<resource-agent name="thing"><parameters/><actions/></resource-agent>'; exit 0; }
-cd /run/thing || exit 1
-echo "$1 $OCF_RESKEY_word" >>calls
-[ -e needs ] && flock -ns daemon true && { rm -f runs; exit 1; }
-[ -e "$1.exit" ] && exit "$(cat "$1.exit")"
-case $1 in
-start) : >runs;;
-stop) rm -f runs;;
-monitor) [ -e runs ] || exit 7;;
-esac
-"""
-THING = """group db {
-    nodes = {alpha, beta}
-    exclusive = data
-    ocf thing { agent = lab:thing  word = one  monitor-interval = 1h }
-}
-"""
 WRITER = """process app { command = "/bin/sh -c 'while :; do echo row >>/var/data/%s; sleep 0.02; done'" }"""
 WRITERS = """group files { nodes = {alpha, beta}  filesystem /var/data { device = /var/disk }  %s }
 group reports { nodes = {alpha, beta}  with = files  after = files  %s }
 """ % (WRITER % "own", WRITER % "dependent")
-
-
-def sh(c, name, text):
-    return c.machine(name).run("sh", "-ec", text).stdout
 
 
 def runs_on(c):
@@ -46,22 +24,7 @@ def events(node):
     return "\n".join(e["text"] for e in node.events())
 
 
-@pytest.fixture
-def agent_pair(lab, cluster):
-    """Two nodes, not started, with a group that consists of AGENT."""
-    root, power = os.path.join(lab.directory, "ocf"), Switch(lab)
-    os.makedirs(root + "/resource.d/lab")
-    with open(root + "/resource.d/lab/thing", "w", encoding="ascii") as f:
-        f.write(AGENT)
-    os.chmod(root + "/resource.d/lab/thing", 0o755)
-    c = power.cluster = cluster(nodes=2, arbiter="none", service=None, groups=[THING], extra=power.text())
-    for name, node in c.nodes.items():
-        node.wrap = ["env", "OCF_ROOT=" + root]
-        sh(c, name, "mkdir /run/thing")
-    return c
-
-
-def test_a_reload_stops_the_writers_before_it_remounts_their_file_system(servers, switch, disk):  # noqa: F811
+def test_a_reload_stops_the_writers_before_it_remounts_their_file_system(servers, switch, disk):
     c = switch.cluster = servers(groups=[WRITERS], extra=switch.text())
     for server in c.server.values():
         disk(server)
@@ -77,7 +40,7 @@ def test_a_reload_stops_the_writers_before_it_remounts_their_file_system(servers
     assert c["alpha"].sh("ls -A /var/data").stdout == "", "rows were written to the bare mount point"
 
 
-def test_a_standby_with_a_mount_below_the_mount_point_is_not_eligible(servers, switch, disk):  # noqa: F811
+def test_a_standby_with_a_mount_below_the_mount_point_is_not_eligible(servers, switch, disk):
     c = switch.cluster = servers(groups=[WRITERS], extra=switch.text())
     for server in c.server.values():
         disk(server)

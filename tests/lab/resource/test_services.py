@@ -6,33 +6,16 @@ import time
 import pytest
 
 from lab import wait_for
+from lab.events import matching_events, wait_event
 from lab.server import SLEEP
+from lab.status import resource
+from lab.units import SHUTDOWN, active
 
 
 def group(services, more="", words=""):
     """A group "web" of these units, in order; `words` are each one's settings."""
     return ["group web {\n    nodes = {alpha, beta}\n%s%s}\n" % (
         "".join("    service %s { %s }\n" % (s, words) for s in services), more)]
-
-
-def active(node, unit):
-    return node.sh("systemctl is-active " + unit, check=False).stdout.strip()
-
-
-def told(node, *words):
-    """Texts of the node's events that have all of these words."""
-    texts = [" ".join(str(v) for v in e.values()) for e in node.events()]
-    return [t for t in texts if all(w in t for w in words)]
-
-
-def wait_told(node, *words):
-    wait_for(lambda: told(node, *words), 15, lambda: "%s tells %s; it told: %s" % (node.name, words, node.events()))
-
-
-def resource(node, name="app", group="web"):
-    """What the node's status says of a resource."""
-    found = next(g for g in node.status()["groups"] if g["name"] == group)
-    return next(r for r in found["resources"] if r["name"] == name)
 
 
 @pytest.mark.parametrize("count", [2, 10])
@@ -64,12 +47,12 @@ def test_a_unit_goes_by_any_of_its_names(servers, name, link):
 
     # its death is heard
     c["alpha"].sh("systemctl kill -s KILL " + own)
-    wait_told(c["alpha"], "group-restarted", "failed")
+    wait_event(c["alpha"], "group-restarted", "failed")
     c["alpha"].kill("core")  # and by the core that goes on with it
     c["alpha"].sh("haven events")  # typed before that one listens
     c.wait_group("web", "alpha")
     c["alpha"].sh("systemctl kill -s KILL " + own)
-    wait_for(lambda: len(told(c["alpha"], "group-restarted", "failed")) == 2, 15, "restarted once more")
+    wait_for(lambda: len(matching_events(c["alpha"], "group-restarted", "failed")) == 2, 15, "restarted once more")
     c.haven("move", "web", "beta")
     c.wait_group("web", "beta")
     assert (active(c["alpha"], own), active(c["beta"], own)) == ("inactive", "active")
@@ -87,9 +70,9 @@ def test_what_cannot_run_is_refused_once_in_systemds_words(servers, unit, prepar
     c.start(wait=False)
     c.wait_group("web", state="failed")
     for node in c.nodes.values():
-        assert len(told(node, "group-broken", "service")) == 0, "tried again although it cannot help"
-        assert told(node, "group-failed", words), node.events()
-        assert not told(node, "stop"), node.events()
+        assert len(matching_events(node, "group-broken", "service")) == 0, "tried again although it cannot help"
+        assert matching_events(node, "group-failed", words), node.events()
+        assert not matching_events(node, "stop"), node.events()
 
 
 def test_a_service_that_systemd_restarts_for_ever_has_failed(servers):
@@ -103,13 +86,13 @@ def test_a_service_that_systemd_restarts_for_ever_has_failed(servers):
     # once is no failure: systemd sees to it
     c["alpha"].sh("systemctl kill -s KILL app")
     wait_for(lambda: "auto-restart" in resource(c["alpha"])["text"], 30, "the status says that it is not up")
-    wait_told(c["alpha"], "restarted", "ago outside of haven")
+    wait_event(c["alpha"], "restarted", "ago outside of haven")
     assert resource(c["alpha"])["text"] == ""
     c.wait_group("web", "alpha")
 
     c["alpha"].sh("rm /var/good; systemctl kill -s KILL app")
     c.wait_group("web", "beta")
-    assert told(c["alpha"], "group-failed", "auto-restart")
+    assert matching_events(c["alpha"], "group-failed", "auto-restart")
 
 
 @pytest.mark.parametrize("seconds", [0, 3])
@@ -123,7 +106,7 @@ def test_a_crash_loop_is_critical_and_ends_in_a_failover(servers, seconds):
     c.wait_status(lambda s: s["health"] == "critical" and any(p["code"] == "resource-failed" for p in s["problems"]), "health is critical",
                   timeout=45)
     c.wait_group("web", "beta", timeout=90)
-    assert not told(c["alpha"], "group-broken", "service")
+    assert not matching_events(c["alpha"], "group-broken", "service")
 
 
 def test_systemd_executes_itself_anew_while_services_start_and_stop(servers):
@@ -139,14 +122,14 @@ def test_systemd_executes_itself_anew_while_services_start_and_stop(servers):
         c.wait_group("web", other)
         assert (active(c[owner], "app"), active(c[other], "app")) == ("inactive", "active")
     for node in c.nodes.values():
-        assert not told(node, "group-failed") and not told(node, "group-broken"), node.events()
+        assert not matching_events(node, "group-failed") and not matching_events(node, "group-broken"), node.events()
 
 
 def test_the_bus_is_restarted_under_services(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"]))
     c.start()
     c["alpha"].sh("systemctl restart dbus; systemctl kill -s KILL app")
-    wait_told(c["alpha"], "group-restarted", "failed")
+    wait_event(c["alpha"], "group-restarted", "failed")
     c["alpha"].sh("systemctl restart dbus")
     c.haven("move", "web", "beta")
     c.wait_group("web", "beta")
@@ -157,7 +140,7 @@ def test_a_service_that_somebody_stops_is_started_again(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"]))
     c.start()
     c["alpha"].sh("systemctl stop app")
-    wait_told(c["alpha"], "group-restarted", "it was stopped outside of haven")
+    wait_event(c["alpha"], "group-restarted", "it was stopped outside of haven")
     assert active(c["alpha"], "app") == "active"
 
 
@@ -167,27 +150,27 @@ def test_what_somebody_has_started_again_under_maintenance_is_left_running(serve
     c.haven("maintenance", "on")
     c.wait_status(lambda s: s["maintenance"]["on"], "maintenance everywhere")
     c["alpha"].sh("systemctl stop app")
-    wait_told(c["alpha"], "group-broken", "not recovering it during maintenance")
+    wait_event(c["alpha"], "group-broken", "not recovering it during maintenance")
     c["alpha"].sh("systemctl start app")
     pid = c["alpha"].sh("systemctl show -P MainPID app").stdout
     c.haven("maintenance", "off")
-    wait_told(c["alpha"], "group-restarted", "recovered manually during maintenance")
+    wait_event(c["alpha"], "group-restarted", "recovered manually during maintenance")
     assert c["alpha"].sh("systemctl show -P MainPID app").stdout == pid
     c["alpha"].sh("systemctl kill -s KILL app")  # and it is watched again
-    wait_told(c["alpha"], "group-restarted", "failed")
+    wait_event(c["alpha"], "group-restarted", "failed")
 
 
 def test_a_service_that_somebody_starts_on_the_standby_is_told(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"]))
     c.start()
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "started outside of haven")
+    wait_event(c["beta"], "app.service is active", "started outside of haven")
     assert active(c["beta"], "app") == "active"
     wait_for(lambda: "app  started: also running on this node: app.service is active (started outside of haven)\n"
              in c["beta"].haven("status").stdout,
              15, lambda: "the status says so: %s" % c["beta"].haven("status").stdout)
     c["beta"].sh("systemctl stop app")
-    wait_told(c["beta"], "app.service is inactive")
+    wait_event(c["beta"], "app.service is inactive")
     assert resource(c["beta"])["state"] == "unknown"
     c["beta"].sh("systemctl start app")
     c.haven("move", "web", "beta")  # it is there already
@@ -207,20 +190,17 @@ def test_data_that_somebody_starts_on_the_standby_is_stopped(servers):
     c = servers(units={"app": SLEEP}, groups=group(["app"], "    exclusive = data\n    accept-split = yes\n"))
     c.start()
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "the group has the setting exclusive = data")
+    wait_event(c["beta"], "app.service is active", "the group has the setting exclusive = data")
     wait_for(lambda: active(c["beta"], "app") == "inactive", 10, "it is stopped")
     assert active(c["alpha"], "app") == "active"
 
     c.haven("maintenance", "on")
     c.wait_status(lambda s: s["maintenance"]["on"], "maintenance everywhere")
     c["beta"].sh("systemctl start app")
-    wait_told(c["beta"], "app.service is active", "not stopping it during maintenance")
+    wait_event(c["beta"], "app.service is active", "not stopping it during maintenance")
     assert active(c["beta"], "app") == "active"
     c.haven("maintenance", "off")
     wait_for(lambda: active(c["beta"], "app") == "inactive", 10, "it is stopped")
-
-
-SHUTDOWN = "systemctl start --no-block --job-mode=replace-irreversibly shutdown.target"  # as reboot.target does
 
 
 @pytest.mark.parametrize("how", ["systemctl stop havend", SHUTDOWN, "haven restart; sleep 2; " + SHUTDOWN])
@@ -284,7 +264,7 @@ def test_a_unit_that_a_package_leaves_stopped_fails_only_if_it_cannot_start(serv
     c.start()
     c.wait_group("web", "alpha")
     c["alpha"].sh("dpkg -c 'systemctl stop mail mail@-; sleep 3; true'")
-    wait_for(lambda: told(c["alpha"], "was restarted") or told(c["alpha"], "group-broken"), 60, "the unit runs again")
-    assert not told(c["alpha"], "group-broken") and active(c["alpha"], "mail@-") == "active"
+    wait_for(lambda: matching_events(c["alpha"], "was restarted") or matching_events(c["alpha"], "group-broken"), 60, "the unit runs again")
+    assert not matching_events(c["alpha"], "group-broken") and active(c["alpha"], "mail@-") == "active"
     c["alpha"].sh("dpkg -c 'systemctl mask --now mail@-; sleep 3; true'")
     c.wait_group("web", "beta", timeout=60)

@@ -14,13 +14,12 @@ import struct
 
 import pytest
 
+from database_tutorial import GENERATOR, install_postgresql
 from lab import SerialCable, wait_for
 from lab.haven import NAMES, haven_program
 from lab.rtnl import socket_in
 from lab.switch import Switch
 from lab.tools import PG_VERSION, ROOT, run, with_installed_postgresql
-
-from test_databases_page import GENERATOR, install_postgresql
 
 pytestmark = [pytest.mark.memory,
               pytest.mark.skipif(not os.path.exists(GENERATOR) or not shutil.which("ganesha.nfsd"),

@@ -7,10 +7,10 @@ import signal
 
 import pytest
 
+from apply_site import CONFIG, ETC, KEY, Site
 from lab import tool, wait_for
 from lab.health import wait_problem
 from lab.witness import Witness
-from test_apply import CONFIG, ETC, KEY, Site
 
 PIPE_SIZE = 16 * os.sysconf("SC_PAGE_SIZE")
 

@@ -3,8 +3,11 @@ import json
 import os
 import stat
 
+import apply_site
+from apply_site import CONFIG, ETC
 from lab import wait_for
-from test_apply import CONFIG, ETC, site  # noqa: F401
+
+site = apply_site.site
 
 HAVEN_ETC = "/etc/haven"
 MAIL = 'group mail { nodes = {alpha, beta}  process mail { command = "/usr/bin/sleep 3000" } }\n'
@@ -21,7 +24,7 @@ def copies(c):
     return [name for name in os.listdir(c.machine("alpha").path(ETC)) if name.startswith(".edit-")]
 
 
-def test_edit_shows_the_change_and_asks(site):  # noqa: F811
+def test_edit_shows_the_change_and_asks(site):
     c = site()
     assert "no change" in edit(c, "true", "").stdout and not copies(c)
     for answers in ("n\n", ""):
@@ -34,7 +37,7 @@ def test_edit_shows_the_change_and_asks(site):  # noqa: F811
     assert c.read("beta") == c.text.replace("7001", "7002") and len(copies(c)) == 2
 
 
-def test_edit_returns_to_the_editor_after_an_error(site):  # noqa: F811
+def test_edit_returns_to_the_editor_after_an_error(site):
     c = site()
     c.write("alpha", c.text + "# a local comment\n")
     done = edit(c, 'if grep -q typo "$1"; then sed -i "/typo/d; s/manual/auto/" "$1"; else echo typo >>"$1"; fi', "y\ny\n")
@@ -42,7 +45,7 @@ def test_edit_returns_to_the_editor_after_an_error(site):  # noqa: F811
     assert c.read("beta") == c.text.replace("manual", "auto") + "# a local comment\n" and not copies(c)
 
 
-def test_edit_does_not_undo_a_change_made_meanwhile(site):  # noqa: F811
+def test_edit_does_not_undo_a_change_made_meanwhile(site):
     c = site()
     c.write("alpha", c.text + MAIL, "/run/other.conf")
     other = " ".join(c.command("alpha", "apply", "/run/other.conf"))
@@ -50,7 +53,7 @@ def test_edit_does_not_undo_a_change_made_meanwhile(site):  # noqa: F811
     assert done.returncode == 1 and "changed while you were editing" in done.stderr and c.read("beta") == c.text + MAIL, done
 
 
-def test_an_old_copy_does_not_undo_the_change_of_another_node(site):  # noqa: F811
+def test_an_old_copy_does_not_undo_the_change_of_another_node(site):
     c = site()
     c.apply("beta", c.marked(1))
     c.write("alpha", c.text.replace("manual", "auto"))
@@ -62,14 +65,14 @@ def test_an_old_copy_does_not_undo_the_change_of_another_node(site):  # noqa: F8
     c.apply("beta", c.text)  # A new file that only takes the change back is deliberate.
 
 
-def test_the_event_log_shows_who_changed_what(site):  # noqa: F811
+def test_the_event_log_shows_who_changed_what(site):
     c = site()
     c.apply("alpha", c.text.replace("manual", "auto"))
     text, = [e["text"] for e in c["beta"].events() if e.get("code") == "config-reloaded"]
     assert text.startswith("reloaded version 2, which ") and text.endswith(" applied on alpha: group web: failback manual -> auto")
 
 
-def test_a_rollback_removes_a_group_that_the_change_added(site):  # noqa: F811
+def test_a_rollback_removes_a_group_that_the_change_added(site):
     c = site()
     done = c.apply("alpha", c.text.replace("- 7001", "") + MAIL, check=False)
     assert done.returncode == 1 and "version 2 was reverted, and the groups are running again" in done.stderr, done
@@ -77,7 +80,7 @@ def test_a_rollback_removes_a_group_that_the_change_added(site):  # noqa: F811
     assert "reverted" in c.run("alpha", "apply", "--list").stdout
 
 
-def test_force_and_no_wait_keep_a_change_and_a_failed_group_causes_no_rollback(site):  # noqa: F811
+def test_force_and_no_wait_keep_a_change_and_a_failed_group_causes_no_rollback(site):
     c = site()
     c.apply("alpha", c.text.replace("- 7001", ""), "--no-wait")
     c.wait_status(lambda s: s["groups"][0]["failed_on"] == "alpha beta" and s["groups"][0]["state"] == "failed", "web has failed")
@@ -94,7 +97,7 @@ def with_own_etc(c):
     return c
 
 
-def test_named_files_are_copied_but_replaced_only_on_request(site):  # noqa: F811
+def test_named_files_are_copied_but_replaced_only_on_request(site):
     c = with_own_etc(site())
     hook, secret = HAVEN_ETC + "/scripts/my hook", HAVEN_ETC + "/secret"
     c.write("alpha", "#!/bin/sh\n# \xff\0\n", hook, 0o750)
@@ -118,7 +121,7 @@ def test_named_files_are_copied_but_replaced_only_on_request(site):  # noqa: F81
     assert (c.read("beta", secret), c.read("beta", HAVEN_ETC + "/.secret.before-apply")) == ("two\n", "one\n")
 
 
-def test_files_in_private_directories_stay_private(site):  # noqa: F811
+def test_files_in_private_directories_stay_private(site):
     """beta lacks the directories `new` and `included`, and has a public directory `old`."""
     c = with_own_etc(site())
     scripts, includes = ["new/bin/page", "old/page"], ["included/a.conf", "old/b.conf"]
@@ -136,7 +139,7 @@ def test_files_in_private_directories_stay_private(site):  # noqa: F811
     assert "only its owner can access /etc/haven/old/page" in output
 
 
-def test_unreadable_file_is_not_taken_for_a_local_edit(site):  # noqa: F811
+def test_unreadable_file_is_not_taken_for_a_local_edit(site):
     c = site()
     c.machine("beta").run("mount", "--bind", "/proc/1/mem", CONFIG)
     refused = c.apply("alpha", c.marked(1), check=False)

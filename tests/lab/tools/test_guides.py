@@ -8,7 +8,7 @@ import pytest
 
 from lab import wait_for
 from lab.tools import ROOT
-from test_lost_majority import procedure
+from manual_page import procedure
 
 NODES = ["lb1", "lb2"]
 HAPROXY = """defaults

@@ -5,11 +5,11 @@ import shutil
 import pytest
 
 import data_mariadb
-import test_mariadb_page
+import mariadb_package
+from invitations import CONFIG, KEY, Invitation
 from lab import health
 from lab.haven import haven_program, run
 from lab.server import SLEEP, Server, install_haven
-from test_join import CONFIG, KEY, Invitation
 
 WITNESS = "arbiter witness { address = {10.77.0.9} }"
 ENABLED = "[Install]\nWantedBy=multi-user.target\n"
@@ -76,7 +76,7 @@ def test_the_problem_quotes_why_the_database_does_not_start(servers):
                 units={"other.socket": "[Socket]\nListenStream=3306\n", "other": SLEEP})
     for name, server in c.server.items():
         server.wait_up()
-        test_mariadb_page.install_mariadb(c, name)
+        mariadb_package.install_mariadb(c, name)
     c["alpha"].sh("mariadb -e 'create database shop'")
     c.prepare = "systemctl disable --now mariadb; systemctl start other.socket"
     c.start(wait=False)

@@ -7,6 +7,7 @@ import time
 import pytest
 
 from lab import now, wait_for
+from lab.configs import take
 from lab.haven import haven_program
 from lab.switch import Switch
 
@@ -39,14 +40,6 @@ vrrp_instance VI_1 {
     notify_master "/usr/bin/touch %(told)s.master"
 }
 """
-
-
-def take(c, text):
-    """The file as it was imported, with the lab's key."""
-    lines = text.splitlines()
-    assert lines[0].startswith("cluster ") and lines[0].endswith("}"), lines[0]
-    lines[0] = lines[0].replace("{", "{ key = %s " % c.key_path, 1)
-    c.reconfigure("\n".join(lines) + "\n")
 
 
 PAIR = (("alpha", "beta", "MASTER", 101), ("beta", "alpha", "BACKUP", 100))

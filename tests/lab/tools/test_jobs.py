@@ -6,7 +6,8 @@ import sys
 import pytest
 
 from lab import wait_for
-from lab.haven import NO_DEATH, haven_program
+from lab.haven import NO_DEATH
+from lab.nodes import haven
 
 # Needs longer for its shutdown than runuser would allow.
 WORKER = """import os, signal, sys, time
@@ -35,10 +36,6 @@ def c(cluster):
     made = cluster(timing=NO_DEATH)
     made.start()
     return made
-
-
-def haven(c, node, *words):
-    return [haven_program(), "-s", c[node].socket, *words]
 
 
 def status_of(c, node, *words, wrap=()):

@@ -3,10 +3,10 @@ import itertools
 import os
 import shutil
 
+from key_files import Keys
 from lab import now, wait_for
 from lab.haven import haven_program, run
 from lab.witness import Witness
-from test_keys import Keys
 
 
 def for_each(c):

@@ -1,6 +1,6 @@
 """Executes docs/router.md on two machines with systemd, Debian's units of nftables and conntrackd, and a client behind them.
 
-The blocks follow the conventions of test_quickstart.py. A block of any other language is the file that its first line names."""
+The blocks follow the conventions of manual_page.py. A block of any other language is the file that its first line names."""
 import json
 import os
 import re
@@ -12,7 +12,7 @@ import pytest
 from lab import Guard, Lab, Watcher, wait_for
 from lab.server import UNITS, Server, install_haven
 from lab.tools import run
-from test_quickstart import CONFIG, edited, steps
+from manual_page import CONFIG, edited, steps
 
 PAGE = "docs/router.md"
 NAMES = ["gw1", "gw2"]

@@ -8,8 +8,9 @@ import sys
 import tarfile
 
 from lab import wait_for
+from lab.dashboard import fetch
+from lab.files import read
 from lab.haven import CALM, haven_program
-from test_web import fetch
 
 SOURCE = os.path.join(os.path.dirname(__file__), "../../../src")
 # Each @name@ becomes a secret of its own, and so a failure names the setting that has leaked.
@@ -143,11 +144,6 @@ def write(path, text, mode=0o600):
     with open(path, "w", encoding="ascii") as f:
         f.write(text)
     os.chmod(path, mode)
-
-
-def read(path):
-    with open(path, encoding="utf-8") as f:
-        return f.read()
 
 
 def test_every_setting_that_accepts_text_is_planted_or_public():

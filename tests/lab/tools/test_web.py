@@ -6,55 +6,13 @@ import sys
 
 import pytest
 
-from lab import wait_for
-from lab.browser import CHROMIUM, Browser
-from lab.haven import haven_program
+from lab import dashboard, wait_for
+from lab.dashboard import ON, PAGE, certificate, fetch, set_password
 from lab.probe import ECHO_PORT
 from lab.tools import run
 
-PAGE = "http://%s:6942/"
-
-
-def fetch(machine, url, *options):
-    """(status, body)"""
-    done = machine.run("curl", "-gksS", "-m", "30", "-w", "\n%{http_code}", *options, url, check=False)
-    body, _, status = done.stdout.rpartition("\n")
-    return int(status or 0), body
-
-
-@pytest.fixture
-def web(cluster):
-    """web(words, nodes=2, ...) -> a started cluster whose client may read everything at the nodes' addresses."""
-    def make(words="", **named):
-        text = "web { address = {127.0.0.1, 10.77.0.1, 10.77.0.2}  trusted = {%s}  %s }\n"
-        client = named.pop("client", None)
-        more = named.pop("extra", "")
-        c = cluster(extra=text % (client.address["front"], words) + more, **named)
-        c.start()
-        c.let_others_in()
-        for machine in c.machines():
-            wait_for(lambda m=machine: fetch(m, "http://127.0.0.1:6942/node")[0] == 200, 30, "haven-web to answer")
-        return c
-
-    return make
-
-
-@pytest.fixture
-def browser(lab):
-    if not CHROMIUM:
-        pytest.skip("there is no chromium here")
-    opened = []
-
-    def make(machine):
-        opened.append(Browser(machine))
-        return opened[-1]
-
-    yield make
-    for one in opened:
-        one.close()
-
-
-ON = "document.querySelector('[data-key=%s] [data-key=\"group web\"]')"
+browser = dashboard.browser
+web = dashboard.web
 
 
 def test_the_page_follows_what_happens(lab, web, browser):
@@ -81,19 +39,6 @@ def test_the_page_follows_what_happens(lab, web, browser):
     page.wait("document.querySelector('dialog[open] pre')?.textContent.includes('alpha')")
     assert c["beta"].stop() == 0
     page.wait("document.querySelector('h1').textContent == 'No response'")
-
-
-def certificate(c, name="web.pem"):
-    path = os.path.join(c.lab.directory, name)
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2",
-        "-subj", "/CN=" + name, "-keyout", path, "-out", path)
-    return path
-
-
-def set_password(c, password):
-    line = c.machine("alpha").run(haven_program(), "password", "anna", input=password + "\n").stdout
-    with open(os.path.join(c.lab.directory, "users"), "w", encoding="ascii") as file:
-        file.write("# who may order\n" + line)
 
 
 def test_who_has_logged_in_orders_and_nobody_else(lab, cluster):

@@ -6,9 +6,11 @@ import shutil
 
 import pytest
 
-from lab import wait_for
+from lab import dashboard, wait_for
+from lab.dashboard import ON, certificate, fetch
 from lab.haven import NO_DEATH, haven_program
-from test_web import ON, browser, certificate, fetch  # noqa: F401
+
+browser = dashboard.browser
 
 DIRECT, SECURE, PROXY = "http://10.77.0.1:6942", "https://10.77.0.1:6943", "https://10.77.0.1:8443"
 GUIDE = os.path.join(os.path.dirname(__file__), "../../../docs/dashboard.md")
@@ -61,7 +63,7 @@ def log_in(machine, url, user, password="correct horse"):
     return fetch(machine, url + "/login", *options, "-d", json.dumps({"user": user, "password": password}))[0], options
 
 
-def test_chromium_logs_in_and_moves_a_group_through_nginx_with_tls_and_a_sub_path(lab, cluster, browser):  # noqa: F811
+def test_chromium_logs_in_and_moves_a_group_through_nginx_with_tls_and_a_sub_path(lab, cluster, browser):
     client = lab.add_client()
     c = start(cluster, lab, "proxies = 127.0.0.1")
     start_nginx(c)

@@ -3,12 +3,14 @@ import json
 import os
 import shutil
 
-from lab import wait_for
+from lab import dashboard, wait_for
+from lab.dashboard import ON, certificate, fetch, set_password
 from lab.haven import CALM, group_text, haven_program
 from lab.probe import ECHO_PORT
 from lab.tools import run, tool
 from lab.witness import Witness
-from test_web import ON, browser, certificate, fetch, set_password  # noqa: F401
+
+browser = dashboard.browser
 
 SERVER = "10.77.0.200:%d" % ECHO_PORT
 DIRECTOR = """director shop { backend = nft
@@ -65,7 +67,7 @@ def test_metrics_of_the_arbiter_checks_locks_real_servers_and_watched_hosts(lab,
         run("promtool", "check", "metrics", input=metrics)
 
 
-def test_an_operator_stops_starts_clears_acknowledges_and_drains_in_the_browser(lab, cluster, browser):  # noqa: F811
+def test_an_operator_stops_starts_clears_acknowledges_and_drains_in_the_browser(lab, cluster, browser):
     c, client, _, _ = start(lab, cluster)
     wait_for(lambda: fetch(client, "https://10.77.0.1:6943/")[0] == 200, 30, "the dashboard")
     page = browser(client).open("https://10.77.0.1:6943/")
@@ -102,7 +104,7 @@ def test_an_operator_stops_starts_clears_acknowledges_and_drains_in_the_browser(
     assert page.ask("document.querySelector('#trouble .grave') !== null"), "problems are not filtered"
 
 
-def test_the_dashboard_shows_the_checks_of_all_nodes(lab, cluster, browser):  # noqa: F811
+def test_the_dashboard_shows_the_checks_of_all_nodes(lab, cluster, browser):
     flag = os.path.join(lab.directory, "flag")
     run("touch", flag)
     group = group_text("web", ["beta", "alpha"], lab.floating(), "check file { name = hosts  path = /etc/passwd }", failback="manual")

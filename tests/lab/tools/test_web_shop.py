@@ -3,7 +3,7 @@ import glob
 import os
 import re
 
-import test_quickstart as page
+import manual_page as page
 from lab.tools import ROOT
 
 PAGE = "docs/web-shop.md"

@@ -2,15 +2,13 @@
 import os
 import shutil
 import subprocess
-import tempfile
 
 import pytest
 
 import data_mariadb
-from data_mariadb import CONFIG, Writer
+from data_mariadb import CONFIG, Writer, start_plainly
 from data_nodes import WAIT, groups
 from lab import wait_for
-from lab.tools import run
 
 pytestmark = pytest.mark.skipif(bool(data_mariadb.lacking()), reason=data_mariadb.lacking() or "-")
 new = pytest.fixture(scope="module")(data_mariadb.first_pair)
@@ -146,23 +144,6 @@ def test_written_by_hand(group):
     assert beta.ask("select * from numbers where n = -1") == ()
     assert os.path.exists(beta.data + "/.haven/before/shop/numbers.ibd"), "what was there is kept"
     assert not any("failed to start" in text for text in beta.texts), "it was ended for the copy"
-
-
-def start_plainly(node, config):
-    """A server as a distribution starts it, of before haven."""
-    own = ["env", "TMPDIR=" + tempfile.mkdtemp(dir=node.group.place)]  # two servers in one lose their temporary tables
-    shutil.chown(own[1].partition("=")[2], node.user)
-    run(*own, "mariadb-install-db", "--defaults-file=" + config, "--datadir=" + node.data, "--user=mysql", "--force")
-    server = subprocess.Popen([*own, "/usr/sbin/mariadbd", "--defaults-file=" + config, "--datadir=" + node.data, "--user=mysql"],
-                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-
-    def answers():
-        try:
-            return node.ask("select 1")
-        except Exception:
-            return False
-    wait_for(answers, WAIT, lambda: "a plain server answers")
-    return server
 
 
 def test_existing_installation(group):

@@ -4,9 +4,9 @@ import contextlib
 import pytest
 
 import databases
+from database_pair import Pair
 from databases_haven import ENGINES, GROUP
 from lab.health import problems, wait_problem
-from test_database_operations import Pair
 
 pytestmark = pytest.mark.memory
 HUNG = "data-server-hung"

@@ -1,14 +1,17 @@
-"""Executes the how-to guides for database maintenance, backup and recovery, on the servers of test_databases_page.py."""
+"""Executes the how-to guides for database maintenance, backup and recovery, on the servers of database_tutorial.py."""
 import os
 import shutil
 import time
 
 import pytest
-import test_databases_page as tutorial
-import test_quickstart as page
+
+import database_tutorial as tutorial
+import manual_page as page
 from databases_haven import missing
 from lab import wait_for
-from test_databases_page import play  # noqa: F401
+from lab.tools import PG_VERSION
+
+play = tutorial.play
 
 NAMES = tutorial.NAMES
 
@@ -65,7 +68,7 @@ def wait_synchronous(servers):
     wait_for(lambda: all(copy["counts"] for copy in servers.status("db1")["groups"][0]["copies"]), 120, servers.story, 0.5)
 
 
-def test_postgresql(play):  # noqa: F811
+def test_postgresql(play):
     require("pgbackrest")
     tutorial.install_postgresql(play, "db1")
     tutorial.use(play.server["db1"])
@@ -104,7 +107,7 @@ def install_mariadb(server, sql):
         echo "%s" | runuser -u mysql -- mariadbd --bootstrap""".replace("lab.cnf", "/etc/mysql/mariadb.conf.d/lab.cnf") % sql)
 
 
-def test_mariadb(play):  # noqa: F811
+def test_mariadb(play):
     if missing("mariadb"):
         pytest.skip(missing("mariadb"))
     require("mariadb-binlog", "mariadb-admin")
@@ -114,7 +117,7 @@ def test_mariadb(play):  # noqa: F811
     for step in page.steps(tutorial.PAGE):
         if "haven status" in step.body:
             break
-        lines = [line.replace("postgresql main { data = /var/lib/postgresql/%s/main }" % tutorial.PG_VERSION,
+        lines = [line.replace("postgresql main { data = /var/lib/postgresql/%s/main }" % PG_VERSION,
                               "mariadb main { data = /var/lib/mysql }") for line in step.body]
         lines = [line for line in lines if "postgresql" not in line]
         if lines:

@@ -1,11 +1,11 @@
 """An I/O error of haven-data is reported, and is not taken for a verdict on the data."""
 import pytest
 
+from database_cluster import BOTH, Database
 from databases_haven import GROUP
 from io_errors import IOErrors
 from lab import wait_for
 from lab.health import problems
-from test_database_roles import BOTH, Database
 
 pytestmark = pytest.mark.memory
 FILES = {"postgresql": ["standby.signal", "haven.unlogged", "haven_hba.conf", "haven.promoted", "haven.mark"],

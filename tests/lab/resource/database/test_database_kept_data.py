@@ -3,14 +3,16 @@ import re
 
 import pytest
 
+import database_pair
 import databases
+from database_pair import Pair
 from databases_haven import ENGINES, GROUP
 from databases_hand import POSTGRESQL
 from lab import wait_for
 from lab.health import wait_cleared, wait_problem
-from test_database_operations import Pair
 
 pytestmark = pytest.mark.memory
+engine = database_pair.engine
 WAIT = 120
 
 
@@ -83,11 +85,6 @@ class Site(Pair):
 
     def text(self, node):
         return self.database("status", node, on=node)[0]["text"]
-
-
-@pytest.fixture(params=list(ENGINES))
-def engine(request):
-    return request.param
 
 
 def test_the_only_complete_copy_survives_two_adoptions_and_can_be_adopted(request, lab, engine):

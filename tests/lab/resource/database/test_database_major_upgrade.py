@@ -6,10 +6,10 @@ import pytest
 import databases
 import databases_haven
 import mysql_servers
+from database_pair import FAILING, PENDING, Upgradable
 from databases_haven import GROUP, MySQL
 from lab import health, now, wait_for
 from lab.tools import build
-from test_database_packages import FAILING, PENDING, Upgradable
 
 pytestmark = pytest.mark.memory
 SERIES = "/srv/data/.haven/series"

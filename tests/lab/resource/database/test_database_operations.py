@@ -1,91 +1,21 @@
 """`haven database` with both engines: pause, restart, rebuild, adopt and their refusals."""
-import json
 import os
 import signal
 import subprocess
 
 import pytest
 
+import database_pair
 import databases
-from databases_haven import ENGINES, GROUP, PostgreSQL, make_cluster, missing
+from database_pair import Pair
+from databases_haven import ENGINES, GROUP, PostgreSQL
 from lab import health, wait_for
 from lab.haven import haven_program
 from lab.tools import PG_VERSION
 
 pytestmark = pytest.mark.memory
+engine = database_pair.engine
 PAUSED = "data-replay-paused"
-
-
-class Pair:
-    def __init__(self, request, lab, engine, **named):
-        if missing(engine):
-            pytest.skip(missing(engine))
-        self.engine, self.postgresql = engine, engine == "postgresql"
-        self.c = make_cluster(lab, engine, **named)
-        request.node.haven_clusters = [self.c]
-        self.c.start(timeout=120)
-        self.wait_synchronous()
-        self.data = ENGINES[engine].resource.split()[5]
-        self.writer = databases.Writer(lab.add_client(), engine, self.c.address, interval=0.1, **ENGINES[engine].client)
-        self.writer.wait_commit()
-
-    def wait_synchronous(self):
-        self.c.wait_status(lambda s: all(copy["counts"] for copy in s["groups"][0]["copies"]), "both nodes are synchronous")
-
-    def sh(self, node, script, **named):
-        return self.c.machine(node).run("sh", "-c", script, **named).stdout.strip()
-
-    def sql(self, node, statement):
-        client = ("psql", "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c") if self.postgresql else \
-            ("mariadb", "-S", self.data + "/haven.sock", "-N", "-D", "haven_rows", "-e")
-        return self.c.machine(node).run(*client, statement).stdout.strip()
-
-    def rows(self, node):
-        return int(self.sql(node, "select count(*) from haven_rows"))
-
-    def wait_rows(self, node):
-        wanted = len(self.writer.acks())
-        wait_for(lambda: self.rows(node) >= wanted, 30, "%s has applied %d rows" % (node, wanted), 0.2)
-
-    def write_some(self):
-        for _ in range(10):
-            self.writer.wait_commit()
-
-    def database(self, operation, *words, on="alpha"):
-        """The lines of progress of a successful command."""
-        done = self.c[on].haven("database", operation, GROUP, *words, "--json", timeout=400)
-        lines = [json.loads(line) for line in done.stdout.splitlines()]
-        assert operation == "status" or [line["state"] for line in lines] == ["running"] * (len(lines) - 1) + ["done"], lines
-        return lines
-
-    def refusal(self, operation, *words, on="alpha"):
-        done = self.c[on].haven("database", operation, GROUP, *words, "--json", check=False, timeout=400)
-        last = json.loads(done.stdout.splitlines()[-1])
-        assert done.returncode == 1 and last["state"] == "failed" and last["text"] in done.stderr, done
-        return last["text"]
-
-    def wait_paused(self, node, paused):
-        wait_for(lambda: self.database("status", node, on=node)[0]["paused"] == paused, 30, "%s: paused is %s" % (node, paused), 0.2)
-
-    def configure(self, line, nodes=("alpha", "beta")):
-        for node in nodes:
-            self.sh(node, "cat >>%s" % self.config(), input=line + "\n")
-
-    def config(self):
-        if ENGINES[self.engine] is PostgreSQL:
-            return "/etc/postgresql/%s/main/postgresql.conf" % PG_VERSION
-        return self.data + "/postgresql.conf" if self.postgresql else "/etc/mysql/my.cnf"
-
-    def max_connections(self):
-        return [int(self.sql(node, "show max_connections" if self.postgresql else "select @@max_connections")) for node in self.c.nodes]
-
-    def events(self, node):
-        return self.c[node].haven("events", "-n", "1000").stdout
-
-
-@pytest.fixture(params=list(ENGINES))
-def engine(request):
-    return request.param
 
 
 def test_pause(request, lab, engine):

@@ -4,54 +4,19 @@ import os
 
 import pytest
 
+import database_pair
 import databases
 import databases_haven
+from database_pair import FAILING, PENDING, Pair, Upgradable
 from databases_haven import ENGINES, GROUP, missing
 from lab import health, wait_for
 from lab.tools import PG_BIN, PG_VERSION, build
-from test_database_operations import Pair, engine  # noqa: F401
 
 pytestmark = pytest.mark.memory
-PROGRAMS = {"postgresql": PG_BIN + "/postgres", "mariadb": "/usr/sbin/mariadbd"}
-PENDING, FAILING = "data-restart-pending", "data-server-failing"
+engine = database_pair.engine
 
 
-class Upgradable(Pair):
-    """Each node has its own copy of the directory of the server program."""
-
-    def __init__(self, request, lab, name, monkeypatch, settings="", **named):
-        kind = ENGINES[name]
-        install = kind.install
-
-        def install_with_overlay(machine, options):
-            machine.run("sh", "-c", "mkdir /run/up /run/work; mount -t overlay -o lowerdir=$0,upperdir=/run/up,workdir=/run/work lab $0",
-                        os.path.dirname(PROGRAMS[name]))
-            install(machine, options)
-        monkeypatch.setattr(kind, "install", staticmethod(install_with_overlay))
-        monkeypatch.setattr(kind, "resource", kind.resource.replace("}", settings + " }"))
-        super().__init__(request, lab, name, **named)
-
-    def upgrade(self, node):
-        self.sh(node, "cp -p {0} {0}.new; mv {0}.new {0}".format(PROGRAMS[self.engine]))
-
-    def runs_new_program(self, node):
-        try:
-            programs = {os.readlink("/proc/%d/exe" % pid) for pid in self.c.machine(node).pids(ENGINES[self.engine].program)}
-        except FileNotFoundError:
-            return False
-        return programs == {PROGRAMS[self.engine]}
-
-    def primary(self):
-        return self.c.wait_group(GROUP)["groups"][0]["node"]
-
-    def wait_upgraded(self):
-        wait_for(lambda: all(map(self.runs_new_program, self.c.nodes)), 180, "both servers run the new program", 0.5)
-        self.wait_synchronous()
-        self.writer.wait_commit()
-        databases.check([self.writer])
-
-
-def test_servers_restart_after_an_upgrade_with_one_switchover(request, lab, engine, monkeypatch):  # noqa: F811
+def test_servers_restart_after_an_upgrade_with_one_switchover(request, lab, engine, monkeypatch):
     p = Upgradable(request, lab, engine, monkeypatch)
     dpkg = p.c.machine("beta").start("dpkg", "sh", "-c", "cp /usr/bin/sleep /run/dpkg; exec /run/dpkg 600")
     p.upgrade("alpha")
@@ -64,7 +29,7 @@ def test_servers_restart_after_an_upgrade_with_one_switchover(request, lab, engi
     health.wait_cleared(p.c, PENDING)
 
 
-def test_upgraded_primary_waits_for_maintenance_and_a_backup(request, lab, engine, monkeypatch):  # noqa: F811
+def test_upgraded_primary_waits_for_maintenance_and_a_backup(request, lab, engine, monkeypatch):
     p = Upgradable(request, lab, engine, monkeypatch)
     p.database("pause", "beta")
     p.c.haven("maintenance", "on")
@@ -117,7 +82,7 @@ def test_system_tables_of_another_series_are_upgraded_on_each_node(request, lab)
     assert [p.sh(node, "stat -c %%i %s/ibdata1" % p.data) for node in p.c.nodes] == files, "a node has taken a full copy"
 
 
-def test_missing_disk_is_awaited_until_it_is_mounted_or_given_up(request, lab, engine, monkeypatch):  # noqa: F811
+def test_missing_disk_is_awaited_until_it_is_mounted_or_given_up(request, lab, engine, monkeypatch):
     kind = ENGINES[engine]
     point, install = kind.places["lib"] + ("/%s" % PG_VERSION if engine == "postgresql" else "/data"), kind.install
 

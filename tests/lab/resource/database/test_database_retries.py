@@ -4,11 +4,11 @@ import signal
 
 import pytest
 
-import test_data_postgresql as postgresql
+import data_postgresql as postgresql
 from data_nodes import WAIT
 from lab import now, wait_for
 
-pytestmark = postgresql.pytestmark
+pytestmark = postgresql.needs_postgresql
 new, group = postgresql.new, postgresql.group
 
 

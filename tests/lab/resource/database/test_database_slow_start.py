@@ -7,22 +7,15 @@ import pytest
 
 import databases
 import databases_haven
+from database_cluster import Database
 from databases_haven import ALL_ENGINES, GROUP
-from lab import now, wait_for
+from lab import wait_for
 from lab.health import problems, wait_cleared, wait_problem
-from test_database_roles import Database
+from slow_recovery import HOLD, SLOW_RECOVERY, assert_survives
 
 pytestmark = pytest.mark.memory
 TIMEOUTS = "start-timeout = 4s  stop-timeout = 5s  hang-timeout = 5s"
 GATE = "/srv/gate.sql"
-HOLD = "/var/lib/postgresql/hold"  # PostgreSQL's recovery waits while this file exists.
-SLOW_RECOVERY = {"restore_command": "while [ -e %s ]; do echo >%s.seen; sleep 0.5; done; exit 1" % (HOLD, HOLD)}
-
-
-def assert_survives(machine, pid, seconds):
-    end = now() + seconds
-    wait_for(lambda: pid not in machine.processes() or now() > end, seconds + 5, "the timeouts expire", 0.5)
-    assert pid in machine.processes(), "the server was killed"
 
 
 def start(request, lab, engine, nodes):

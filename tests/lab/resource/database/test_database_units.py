@@ -6,14 +6,14 @@ import signal
 import pytest
 
 import databases
+from database_pair import Pair
 from databases_haven import GROUP
 from lab import health, now, wait_for
+from lab.alerts import AFTERMATH, recorder
 from lab.server import install_haven
 from lab.watched import quiet_for
 from packaged_databases import OPTIONS, PACKAGES, Site
-from test_database_operations import Pair
-from test_database_slow_start import HOLD, SLOW_RECOVERY, assert_survives
-from test_incidents import AFTERMATH, recorder
+from slow_recovery import HOLD, SLOW_RECOVERY, assert_survives
 
 pytestmark = pytest.mark.memory
 every_engine = pytest.mark.parametrize("engine", list(PACKAGES))

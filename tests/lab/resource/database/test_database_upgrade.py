@@ -5,7 +5,7 @@ import os
 import pytest
 
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
-from test_upgrade import install, programs, release, restart
+from lab.upgrades import install, programs, release, restart
 
 RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_4F085434_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}  # where each build has its programs
 pytestmark = pytest.mark.memory

@@ -11,12 +11,12 @@ import pymysql
 import pytest
 
 import data_mariadb
+from data_mariadb import make_certificate
 from data_nodes import WAIT
 from lab import wait_for
 from lab.haven import group_text, haven_program
 from lab.tools import run
 from lab.witness import Witness
-from test_mariadb_settings import make_certificate
 
 pytestmark = [pytest.mark.memory, pytest.mark.skipif(bool(data_mariadb.lacking()), reason=data_mariadb.lacking() or "-")]
 

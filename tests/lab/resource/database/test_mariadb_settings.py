@@ -9,14 +9,13 @@ import pymysql
 import pytest
 
 import data_mariadb
-from data_mariadb import CONFIG, Writer
+from data_mariadb import CONFIG, Writer, make_certificate, start_plainly
 from data_nodes import SECRET, WAIT, groups
 from lab import wait_for
 from lab.haven import group_text, haven_program, havend_program
 from lab.health import wait_cleared, wait_healthy, wait_problem
 from lab.tools import build, run
 from lab.witness import Witness
-from test_data_mariadb_hand import start_plainly
 
 pytestmark = [pytest.mark.memory, pytest.mark.skipif(bool(data_mariadb.lacking()), reason=data_mariadb.lacking() or "-")]
 new = pytest.fixture(scope="module")(data_mariadb.first_pair)
@@ -41,14 +40,6 @@ require_secure_transport = ON
 sync_binlog = 0
 replicate_ignore_db = logs
 """
-
-
-def make_certificate(directory, *addresses):
-    """A self-signed certificate, which is its own certificate authority."""
-    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2", "-subj", "/CN=db",
-        "-addext", "subjectAltName=" + ",".join("IP:" + a for a in addresses), "-keyout", directory + "/key.pem",
-        "-out", directory + "/cert.pem")
-    os.chmod(directory + "/key.pem", 0o644)
 
 
 class Installation:

@@ -4,8 +4,8 @@ import signal
 
 import pytest
 
+from database_copies import Copies
 from lab import wait_for
-from test_copies import Copies
 
 pytestmark = pytest.mark.memory
 

@@ -1,12 +1,12 @@
-"""Executes docs/mysql.md on two servers with systemd and a witness (see test_quickstart.py)."""
+"""Executes docs/mysql.md on two servers with systemd and a witness (see manual_page.py)."""
 import shutil
 
 import pytest
 
+import database_tutorial
 import databases_haven
+import manual_page as page
 import mysql_servers
-import test_databases_page
-import test_quickstart as page
 from lab import Lab, wait_for
 
 PAGE = "docs/mysql.md"
@@ -23,7 +23,7 @@ PACKAGED = mysql_servers.option_file({**mysql_servers.SMALL, "datadir": "/var/li
                                       "bind-address": "127.0.0.1", "log_error": "/var/log/mysql/error.log"})
 
 
-class Play(test_databases_page.Play):
+class Play(database_tutorial.Play):
     def haven(self, step):
         step.body[:] = [line.replace("/var/lib/mysql }", "/var/lib/mysql  programs = %s }" % mysql_servers.PROGRAMS) for line in step.body]
         super().haven(step)
@@ -65,14 +65,14 @@ def copy_options(play, name):
 def play(request, monkeypatch):
     if databases_haven.missing("mysql") or not shutil.which("systemctl"):
         pytest.skip(databases_haven.missing("mysql") or "there is no systemd")
-    monkeypatch.setattr(page, "NAMES", test_databases_page.NAMES)
+    monkeypatch.setattr(page, "NAMES", database_tutorial.NAMES)
     monkeypatch.setattr(page, "PAGE", PAGE)
     monkeypatch.setattr(page, "PATIENCE", 180)
     monkeypatch.setattr(page, "FOLDED", [*page.FOLDED, (r" at \d+", "")])
     monkeypatch.setattr(page, "STAND_INS", {
         **page.STAND_INS, "apt-get install -y mysql-server": install_mysql, "systemctl enable --now mysql": start_mysql,
         "scp -p /etc/mysql/mysql.conf.d/*.cnf db2:/etc/mysql/mysql.conf.d/": copy_options,
-        "scp -p /etc/haven/key witness:/etc/haven/shop.key": test_databases_page.copy_key})
+        "scp -p /etc/haven/key witness:/etc/haven/shop.key": database_tutorial.copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = Play(lab)
         for server in made.server.values():
@@ -90,7 +90,7 @@ def test_a_server_is_handed_over_and_taken_back(play):
     before = db1.sh(state).stdout
     kinds = {"sh": play.sh, "text": play.text, "haven": play.haven}
     try:
-        for step in test_databases_page.steps_of_guide(PAGE):
+        for step in database_tutorial.steps_of_guide(PAGE):
             kinds[step.kind](step)
     except (AssertionError, TimeoutError):
         print(play.story())

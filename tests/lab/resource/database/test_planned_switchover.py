@@ -4,11 +4,11 @@ import shutil
 
 import pytest
 
+from database_cluster import Database
 from databases_hand import POSTGRESQL
 from databases_haven import GROUP
 from lab import wait_for
 from lab.health import wait_cleared, wait_problem
-from test_database_roles import Database
 
 pytestmark = pytest.mark.memory
 

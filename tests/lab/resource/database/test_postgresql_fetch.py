@@ -4,7 +4,7 @@ import pytest
 import databases
 from databases_haven import GROUP
 from lab import wait_for
-from test_replica_classes import Database
+from replica_cluster import Database
 
 pytestmark = pytest.mark.memory
 

@@ -7,23 +7,22 @@ import subprocess
 import pytest
 
 import data_nodes
-import test_data_postgresql
+import data_postgresql
 from data_nodes import WAIT, Writer, groups
+from data_postgresql import as_postgres, by_hand, configure, promote, stop
 from lab import wait_for
-from test_data_postgresql import as_postgres, by_hand
-from test_postgresql_keep import configure, promote, stop
 
-pytestmark = test_data_postgresql.pytestmark
+pytestmark = data_postgresql.needs_postgresql
 
 TABLES = "select relname from pg_class where relname in ('later', 'restored')"
 TIMELINE = "select left(pg_walfile_name(pg_current_wal_lsn()), 8)"
 
 
-class Group(test_data_postgresql.Group):
+class Group(data_postgresql.Group):
     """Keeps a pair of its own for the tests of this file."""
 
 
-new = pytest.fixture(scope="module")(data_nodes.first_pair(Group, test_data_postgresql.PostgreSQL))
+new = pytest.fixture(scope="module")(data_nodes.first_pair(Group, data_postgresql.PostgreSQL))
 group = pytest.fixture(groups)
 
 

@@ -7,13 +7,13 @@ import pytest
 
 import data_nodes
 from data_nodes import WAIT, groups
+from data_postgresql import Group as PairGroup
+from data_postgresql import (PostgreSQL, as_postgres, by_hand, configure, lose_log, make_server, needs_postgresql, promote, shows, stop,
+                             switch_over)
 from databases_hand import POSTGRESQL as PROGRAMS
-from databases_hand import missing
 from lab import wait_for
-from test_data_postgresql import Group as PairGroup
-from test_data_postgresql import PostgreSQL, as_postgres, by_hand, lose_log, make_server
 
-pytestmark = pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "-")
+pytestmark = needs_postgresql
 
 
 class Group(PairGroup):
@@ -22,32 +22,6 @@ class Group(PairGroup):
 
 new = pytest.fixture(scope="module")(data_nodes.first_pair(Group, PostgreSQL))
 group = pytest.fixture(groups)
-
-
-def stop(node):
-    node.want("down")
-    node.until("is down", role="down")
-    wait_for(lambda: not node.server(), WAIT, node.story)
-
-
-def promote(g, node, begin="kept"):
-    g.give(node, begin)
-    node.until("is the primary", role="leader", epoch=g.epoch)
-
-
-def switch_over(g, old, to):
-    old.let_go()
-    promote(g, to)
-    g.join(old)
-
-
-def shows(node, *words):
-    wait_for(lambda: all(word in node.seen["text"] for word in words), WAIT, lambda: "the status has %s\n%s" % (words, node.story()))
-
-
-def configure(node, text):
-    with open(node.data + "/postgresql.conf", "a", encoding="utf-8") as f:
-        f.write(text)
 
 
 def ask_in(node, database, *statements):

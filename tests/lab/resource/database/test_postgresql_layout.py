@@ -7,15 +7,13 @@ import pytest
 
 import data_nodes
 from data_nodes import WAIT, groups
+from data_postgresql import Group as PairGroup
+from data_postgresql import PostgreSQL, as_postgres, configure, lose_log, needs_postgresql, promote, shows, stop, switch_over
 from databases_hand import POSTGRESQL as PROGRAMS
-from databases_hand import missing
 from lab import wait_for
 from lab.tools import run
-from test_data_postgresql import Group as PairGroup
-from test_data_postgresql import PostgreSQL, as_postgres, lose_log
-from test_postgresql_keep import configure, promote, shows, stop, switch_over
 
-pytestmark = pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "-")
+pytestmark = needs_postgresql
 
 
 class Group(PairGroup):

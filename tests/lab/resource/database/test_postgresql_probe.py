@@ -6,13 +6,13 @@ import time
 
 import pytest
 
-import test_data_postgresql
+import data_postgresql
 from data_nodes import WAIT
 from databases_hand import POSTGRESQL
 from lab import wait_for
 
-pytestmark = test_data_postgresql.pytestmark
-new, group = test_data_postgresql.new, test_data_postgresql.group
+pytestmark = data_postgresql.needs_postgresql
+new, group = data_postgresql.new, data_postgresql.group
 
 PROBE = "select count(*) from pg_catalog.pg_stat_activity"
 WAITING = "select count(*) from pg_locks where not granted"

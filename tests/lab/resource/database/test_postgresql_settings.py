@@ -6,17 +6,16 @@ import pytest
 
 import data_nodes
 from data_nodes import WAIT, Writer, groups
+from data_postgresql import Group as PairGroup
+from data_postgresql import PostgreSQL, as_postgres, by_hand, configure, make_server, needs_postgresql, promote, says, stop, switch_over
 from databases_hand import POSTGRESQL as PROGRAMS
-from databases_hand import missing
 from databases_haven import GROUP, make_cluster
 from lab import health, wait_for
+from lab.files import read
 from lab.haven import haven_program
 from lab.tools import PG_VERSION
-from test_data_postgresql import Group as PairGroup
-from test_data_postgresql import PostgreSQL, as_postgres, by_hand, make_server, says
-from test_postgresql_keep import configure, promote, stop, switch_over
 
-pytestmark = pytest.mark.skipif(bool(missing("postgresql")), reason=missing("postgresql") or "-")
+pytestmark = needs_postgresql
 
 
 class Group(PairGroup):
@@ -25,11 +24,6 @@ class Group(PairGroup):
 
 new = pytest.fixture(scope="module")(data_nodes.first_pair(Group, PostgreSQL))
 group = pytest.fixture(groups)
-
-
-def read(path):
-    with open(path, encoding="utf-8") as f:
-        return f.read()
 
 
 def write(path, text):

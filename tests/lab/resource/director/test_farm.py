@@ -7,12 +7,11 @@ import signal
 
 import pytest
 
-import test_quickstart
+import manual_page
 from lab import Guard, Lab, Watcher, wait_for
 from lab.server import Server
 from lab.tools import ROOT, build
-
-from test_mirror import SITE, wait_alike
+from mirror_servers import SITE, wait_alike
 
 PAGE = "docs/farm.md"
 ADDRESS = "192.168.0.111"
@@ -59,7 +58,7 @@ pytestmark = pytest.mark.skipif(not os.path.exists(os.path.join(build(), "bin", 
                                 reason="haven is built without libnftables")
 
 
-class Play(test_quickstart.Play):
+class Play(manual_page.Play):
     """On disks of their own, which tell of what changes there."""
 
     def __init__(self, lab):
@@ -77,7 +76,7 @@ def copy_example(play, name):
     """A busy machine may have the files later than the example accepts."""
     with open(os.path.join(ROOT, "docs/examples/farm.conf"), encoding="utf-8") as f:
         text = f.read().replace("mirror /var/www/html { }", "mirror /var/www/html { loss = 10m }")
-    play.server[name].write(test_quickstart.CONFIG, text)
+    play.server[name].write(manual_page.CONFIG, text)
 
 
 @pytest.fixture
@@ -85,9 +84,9 @@ def play(request, monkeypatch):
     for program in ("systemctl", "nginx", "curl"):
         if not shutil.which(program):
             pytest.skip("there is no %s here" % program)
-    monkeypatch.setitem(test_quickstart.STAND_INS, "cp docs/examples/farm.conf /etc/haven/haven.conf", copy_example)
-    monkeypatch.setattr(test_quickstart, "PATIENCE", PATIENCE)
-    monkeypatch.setattr(test_quickstart, "PAGE", PAGE)
+    monkeypatch.setitem(manual_page.STAND_INS, "cp docs/examples/farm.conf /etc/haven/haven.conf", copy_example)
+    monkeypatch.setattr(manual_page, "PATIENCE", PATIENCE)
+    monkeypatch.setattr(manual_page, "PAGE", PAGE)
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep")) as lab:
         made = Play(lab)
         for server in made.server.values():
@@ -101,7 +100,7 @@ def test_two_machines_serve_and_each_may_be_lost(play):
     guard.add(ADDRESS)
     kinds = {"sh": play.sh, "text": play.text, "hand": play.hand}
     try:
-        for step in test_quickstart.steps(PAGE):
+        for step in manual_page.steps(PAGE):
             kinds[step.kind](step)
     except (AssertionError, TimeoutError):
         print(play.story())
@@ -114,7 +113,7 @@ def test_two_machines_serve_and_each_may_be_lost(play):
 
 
 def test_standby_shutdown_and_a_hung_server_of_the_example(play):
-    for step in test_quickstart.steps(PAGE):
+    for step in manual_page.steps(PAGE):
         if step.kind == "hand":
             break
         getattr(play, step.kind)(step)

@@ -3,9 +3,11 @@ import os
 import pathlib
 import re
 
+import nginx_farm
 from lab import wait_for
 from lab.haven import haven_program
-from test_balance import farm  # noqa: F401
+
+farm = nginx_farm.farm
 
 SAMPLE = pathlib.Path(__file__).parents[3] / "unit/monitor/watch/golden/board-1-drain.hex"
 TWO = "real 10.77.1.202:80 { }"
@@ -18,7 +20,7 @@ def apply(c, text):
     return c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", path, check=False)
 
 
-def test_a_new_server_gets_no_client_before_its_first_check(farm):  # noqa: F811
+def test_a_new_server_gets_no_client_before_its_first_check(farm):
     f = farm()
     c = f.cluster
     f.wait_state("one", "up")
@@ -35,7 +37,7 @@ def test_a_new_server_gets_no_client_before_its_first_check(farm):  # noqa: F811
     wait_for(new_server_is_down, 60, "the new server has failed its check")
 
 
-def test_a_drain_holds_on_all_nodes_and_across_a_reboot(farm):  # noqa: F811
+def test_a_drain_holds_on_all_nodes_and_across_a_reboot(farm):
     f = farm()
     c = f.cluster
     c.haven("drain", "10.77.1.201", node="beta")
@@ -53,7 +55,7 @@ def test_a_drain_holds_on_all_nodes_and_across_a_reboot(farm):  # noqa: F811
     f.wait_share({"one": 4, "two": 4})
 
 
-def test_the_recorded_drain_is_read(farm):  # noqa: F811
+def test_the_recorded_drain_is_read(farm):
     f = farm()
     for node in f.cluster.nodes.values():
         node.stop()

@@ -10,8 +10,7 @@ import pytest
 import mirror_busy_writer
 from lab import wait_for
 from lab.health import problems, wait_healthy, wait_problem
-from mirror_site import PATIENCE, WWW, Site
-from test_mirror_losses import BUSY
+from mirror_site import BUSY, PATIENCE, WWW, Site
 
 FILES = ["shop.db", "shop-wal.db", "load.rrd", "access.log"]
 LOSS = 15  # seconds, on a busy machine

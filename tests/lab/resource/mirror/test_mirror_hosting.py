@@ -6,8 +6,8 @@ import pytest
 
 from lab import wait_for
 from lab.health import problems, wait_cleared, wait_problem
+from mirror_servers import GROUP, SITE, on, wait_filled
 from mirror_site import PATIENCE, WWW, Site
-from test_mirror import GROUP, SITE, on, wait_filled
 
 MARK = "trusted.haven.mirror"
 READ_ONLY = "mirror-program-read-only"

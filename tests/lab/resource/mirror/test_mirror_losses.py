@@ -9,18 +9,7 @@ import pytest
 
 from lab.clock import wait_for
 from lab.tools import run
-
-from mirror_site import PATIENCE, WWW, Site
-
-# Rewrites the beginning of a large file without pause, as a database does.
-BUSY = """
-import os, sys, time
-fd = os.open(sys.argv[1], os.O_RDWR)
-while True:
-    os.pwrite(fd, os.urandom(16), 0)
-    os.pwrite(fd, os.urandom(16), 30 << 20)
-    time.sleep(0.001)
-"""
+from mirror_site import BUSY, PATIENCE, WWW, Site, service
 
 # Like BUSY, but writes a counter, and copies each value to a file that all nodes share. On each start, it logs by how much
 # the mirrored counter is behind that copy.
@@ -77,14 +66,6 @@ def test_a_file_that_cannot_be_published_counts_as_lag(cluster):
     s.c.power_cut("alpha")
     s.wait_text("beta", "--accept-loss")
     assert s.group("beta")["state"] != "started"
-
-
-def service(lab, program, name):
-    """A resource that runs the Python program with a file in the mirrored directory."""
-    script = os.path.join(lab.directory, "service.py")
-    with open(script, "w", encoding="utf-8") as f:
-        f.write(program)
-    return 'process app { command = "/usr/bin/python3 %s %s/%s" }' % (script, WWW, name)
 
 
 def assert_no_write_was_lost(lab):
