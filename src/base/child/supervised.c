@@ -6,46 +6,29 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 /* --- The socket --- */
 
-static void on_poll(uv_poll_t *poll, int status, int events)
-{
-        struct supervised *s = poll->data;
-
-        s->setup.on_socket(s->setup.user, status < 0 ? UV_READABLE | UV_WRITABLE : events);
-}
-
 static int poll_socket(struct supervised *s)
 {
-        uv_poll_t *poll = malloc(sizeof(*poll));
-        int error = poll ? uv_poll_init(s->setup.loop, poll, s->socket) : -ENOMEM;
-
-        if (error) {
-                free(poll);
-                return error;
-        }
-        poll->data = s;
-        s->poll = poll;
-        return uv_poll_start(poll, UV_READABLE, on_poll);
+        s->watch = loop_watch_new(s->setup.loop, s->socket, UV_READABLE, s->setup.on_socket, s->setup.user);
+        return s->watch ? 0 : -ENOMEM;
 }
 
 void supervised_poll_writable(struct supervised *s, bool enabled)
 {
-        if (s->poll)
-                uv_poll_start(s->poll, UV_READABLE | (enabled ? UV_WRITABLE : 0), on_poll);
+        if (s->watch)
+                loop_watch_set_events(s->watch, UV_READABLE | (enabled ? UV_WRITABLE : 0));
 }
 
 void supervised_disconnect(struct supervised *s)
 {
         if (s->socket == -1)
                 return;
-        if (s->poll)
-                uv_close((uv_handle_t *)s->poll, loop_free_handle);
-        s->poll = NULL;
+        loop_watch_free(s->watch);
+        s->watch = NULL;
         close(s->socket);
         s->socket = -1;
         s->generation++;
@@ -66,7 +49,7 @@ size_t supervised_receive(struct supervised *s, void *buffer, size_t size, int f
         if (n > 0)
                 return (size_t)n;
         /* A socket at end of file is always readable, so polling it any longer would be a busy loop. */
-        if (s->poll && (n == 0 || (errno != EAGAIN && errno != EINTR)))
+        if (s->watch && (n == 0 || (errno != EAGAIN && errno != EINTR)))
                 supervised_disconnect(s);
         return 0;
 }
@@ -138,9 +121,9 @@ int supervised_pid(const struct supervised *s)
 
 /* --- Restarting --- */
 
-static void on_restart_due(uv_timer_t *timer)
+static void on_restart_due(void *user)
 {
-        struct supervised *s = timer->data;
+        struct supervised *s = user;
 
         s->restart_at = INSTANT_LONG_AGO;
         s->setup.on_restart(s->setup.user);
@@ -169,10 +152,8 @@ span supervised_restart_later(struct supervised *s)
         /* If there is a restart timer, let only that timer end the delay. libuv's clock differs from that of
          * instant_now(), so a separate deadline could disagree with the timer. */
         s->restart_at = s->timer ? INSTANT_NEVER : due;
-        if (s->timer) {
-                uv_update_time(s->setup.loop);
-                uv_timer_start(s->timer, on_restart_due, (uint64_t)span_to_ms(span_between(now, due)), 0);
-        }
+        if (s->timer)
+                loop_timer_set(s->timer, span_between(now, due));
         return s->delay;
 }
 
@@ -180,7 +161,7 @@ void supervised_cancel_restart(struct supervised *s)
 {
         s->restart_at = INSTANT_LONG_AGO;
         if (s->timer)
-                uv_timer_stop(s->timer);
+                loop_timer_cancel(s->timer);
 }
 
 bool supervised_may_start(const struct supervised *s)
@@ -195,12 +176,8 @@ int supervised_init(struct supervised *s, const struct supervised_setup *setup)
         *s = (struct supervised){.setup = *setup, .socket = -1};
         if (!setup->on_restart)
                 return 0;
-        s->timer = malloc(sizeof(*s->timer));
-        if (!s->timer)
-                return -ENOMEM;
-        uv_timer_init(setup->loop, s->timer);
-        s->timer->data = s;
-        return 0;
+        s->timer = loop_timer_new(setup->loop, on_restart_due, s);
+        return s->timer ? 0 : -ENOMEM;
 }
 
 void supervised_destroy(struct supervised *s)
@@ -210,7 +187,6 @@ void supervised_destroy(struct supervised *s)
         if (s->child)
                 child_detach(s->child);
         forget_process(s);
-        if (s->timer)
-                uv_close((uv_handle_t *)s->timer, loop_free_handle);
+        loop_timer_free(s->timer);
         s->timer = NULL;
 }

@@ -44,8 +44,8 @@ struct supervised {
 
         struct supervised_setup setup;
         struct child *child;
-        uv_poll_t *poll;
-        uv_timer_t *timer;
+        struct loop_watch *watch;
+        struct loop_timer *timer;
         instant restart_at;
 };
 

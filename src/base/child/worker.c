@@ -2,6 +2,7 @@
  * eventfds. */
 #include "base/child/worker.h"
 
+#include "base/cleanup.h"
 #include "base/handle.h"
 
 #include <assert.h>
@@ -16,7 +17,7 @@ struct worker_thread {
         struct worker_setup setup;
         pthread_t thread;
         int request_fd, done_fd;
-        uv_poll_t *poll; /* Freed after libuv has closed the handle. */
+        struct loop_watch *done_watch;
         bool busy, stopping;
         /* The callback that was passed to worker_abandon(); NULL before that call. */
         void (*release)(void *user);
@@ -32,10 +33,8 @@ static void signal_eventfd(int fd)
 
 static void destroy_worker(struct worker_thread *worker)
 {
-        if (worker->request_fd != -1)
-                close(worker->request_fd);
-        if (worker->done_fd != -1)
-                close(worker->done_fd);
+        cleanup_close(&worker->request_fd);
+        cleanup_close(&worker->done_fd);
         free(worker);
 }
 
@@ -55,9 +54,9 @@ static void *run_worker_thread(void *argument)
         return NULL;
 }
 
-static void on_work_done(uv_poll_t *poll, int status, int events)
+static void on_work_done(void *user, int events)
 {
-        struct worker_thread *worker = poll->data;
+        struct worker_thread *worker = user;
         eventfd_t count;
 
         if (eventfd_read(worker->done_fd, &count) != 0)
@@ -72,22 +71,13 @@ static void on_work_done(uv_poll_t *poll, int status, int events)
 /* Creates the poll handle and starts the thread. Both eventfds must be open. */
 static int start_worker(struct worker_thread *worker)
 {
-        int error;
-
-        worker->poll = malloc(sizeof(*worker->poll));
-        if (!worker->poll)
+        worker->done_watch =
+                loop_watch_new(worker->setup.loop, worker->done_fd, UV_READABLE, on_work_done, worker);
+        if (!worker->done_watch)
                 return -ENOMEM;
-        error = uv_poll_init(worker->setup.loop, worker->poll, worker->done_fd);
-        if (error) {
-                free(worker->poll);
-                return error;
-        }
-        worker->poll->data = worker;
-        error = -pthread_create(&worker->thread, NULL, run_worker_thread, worker);
+        int error = -pthread_create(&worker->thread, NULL, run_worker_thread, worker);
         if (error)
-                uv_close((uv_handle_t *)worker->poll, loop_free_handle);
-        else
-                uv_poll_start(worker->poll, UV_READABLE, on_work_done);
+                loop_watch_free(worker->done_watch);
         return error;
 }
 
@@ -120,7 +110,7 @@ bool worker_free(struct worker_thread *worker)
         worker->stopping = true;
         signal_eventfd(worker->request_fd);
         pthread_join(worker->thread, NULL);
-        uv_close((uv_handle_t *)worker->poll, loop_free_handle);
+        loop_watch_free(worker->done_watch);
         destroy_worker(worker);
         return idle;
 }
@@ -132,7 +122,7 @@ void worker_abandon(struct worker_thread *worker, void (*release)(void *user))
         worker->release = release;
         if (worker->busy)
                 return;
-        uv_close((uv_handle_t *)worker->poll, loop_free_handle);
+        loop_watch_free(worker->done_watch);
         pthread_detach(worker->thread);
         worker->stopping = worker->detached = true;
         signal_eventfd(worker->request_fd); /* The thread can free `worker` at any time after this call. */
