@@ -1,6 +1,8 @@
 /* Creates, lists and syncs directories. */
 #include "base/directory.h"
 
+#include "base/cleanup.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -55,10 +57,6 @@ int directory_sync_parent(const char *path)
         char copy[PATH_MAX];
 
         snprintf(copy, sizeof(copy), "%s", path);
-        int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (fd == -1)
-                return -errno;
-        int error = fsync(fd) == -1 ? -errno : 0;
-        close(fd);
-        return error;
+        auto_close int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        return fd == -1 || fsync(fd) == -1 ? -errno : 0;
 }

@@ -141,18 +141,19 @@ int file_sync(const char *path)
         return fd == -1 || fsync(fd) == -1 ? -errno : 0;
 }
 
+/* Flushes `fd` unless `error` is set, and closes it. Returns the first error, or 0. */
+static int sync_and_close(int fd, int error)
+{
+        if (!error && fsync(fd) == -1)
+                error = -errno;
+        return close(fd) == -1 && !error ? -errno : error;
+}
+
 static int write_and_fsync_file(const char *path, const void *bytes, size_t n, mode_t mode)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
 
-        if (fd == -1)
-                return -errno;
-        int error = io_write_all(fd, bytes, n);
-        if (!error && fsync(fd) == -1)
-                error = -errno;
-        if (close(fd) == -1 && !error)
-                error = -errno;
-        return error;
+        return fd == -1 ? -errno : sync_and_close(fd, io_write_all(fd, bytes, n));
 }
 
 int file_replace(const char *path, const void *bytes, size_t n, mode_t mode)
@@ -217,11 +218,7 @@ static int overwrite_spare_file(const char *spare, const void *bytes, size_t n, 
                 error = ftruncate(fd, (off_t)n) == -1 ? -errno : 0;
                 (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)capacity);
         }
-        if (!error && fsync(fd) == -1)
-                error = -errno;
-        if (close(fd) == -1 && !error)
-                error = -errno;
-        return error;
+        return sync_and_close(fd, error);
 }
 
 int file_replace_preallocated(const char *path, const void *bytes, size_t n, size_t capacity, mode_t mode)
@@ -260,9 +257,5 @@ int file_overwrite(const char *path, const void *bytes, size_t n)
         int error = fstat(fd, &st) == -1      ? -errno
                     : (size_t)st.st_size != n ? -EINVAL
                                               : io_write_all(fd, bytes, n);
-        if (!error && fsync(fd) == -1)
-                error = -errno;
-        if (close(fd) == -1 && !error)
-                error = -errno;
-        return error;
+        return sync_and_close(fd, error);
 }

@@ -1,6 +1,8 @@
 /* Reads the clocks, and formats and parses durations in the notation of the configuration file. */
 #include "base/instant.h"
 
+#include "base/clock.h"
+
 #include <assert.h>
 #include <ctype.h>
 #include <errno.h>
@@ -28,10 +30,7 @@ instant instant_now(void)
 
 int64_t instant_wall_clock_us(void)
 {
-        struct timespec ts;
-
-        clock_gettime(CLOCK_REALTIME, &ts);
-        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
+        return clock_now_us(CLOCK_REALTIME);
 }
 
 const char *span_format(span s, char text[static SPAN_TEXT_SIZE])

@@ -2,6 +2,7 @@
 #include "base/json.h"
 
 #include "base/json_map.h"
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -38,10 +39,7 @@ int json_get_enum(const json_t *object, const char *key, const char *const *name
 {
         const char *value = json_string_value(json_object_get(object, key));
 
-        for (int i = 0; value && i < count; i++)
-                if (strcmp(names[i], value) == 0)
-                        return i;
-        return -1;
+        return value ? text_index(value, names, (size_t)count) : -1;
 }
 
 bool json_has_string(const json_t *object, const char *key, const char *text)

@@ -154,10 +154,9 @@ void log_line_va(enum log_level level, const char *format, va_list args)
         format_line(level, line, format, args);
         if (!sink.opened) {
                 write_line(level, line);
-        } else if (atomic_flag_test_and_set(
-                           /* Another thread is using the buffer. Write the message directly if that does not
-                         * block, and otherwise drop the message. */
-                           &sink.busy)) {
+        } else if (atomic_flag_test_and_set(&sink.busy)) {
+                /* Another thread is using the buffer. Write the message directly if that does not block, and
+                 * otherwise drop the message. */
                 if (can_write_without_blocking())
                         write_line(level, line);
         } else {

@@ -1,7 +1,5 @@
 /* Keeps the list of secrets that this process knows, and replaces them in text before the text is logged or
  * shown. */
-
-/* One entry in the process-wide table of strings that redact_secrets() replaces. */
 #include "base/redact.h"
 
 #include <pthread.h>

@@ -3,6 +3,9 @@
 
 #include "base/child/pre_exec.h"
 #include "base/child/spawn.h"
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/path.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,8 +20,6 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
-
-/* --- Contained processes --- */
 
 /* --- Cgroups and namespaces; `struct child_containment` has the contract --- */
 
@@ -85,7 +86,8 @@ static pid_t fork_with_pidfd(int *ret_pidfd)
 static int contained_spawn(const struct child_setup *setup, const int *fd, size_t count, pid_t *ret_pid,
                            int *ret_pidfd)
 {
-        int cgroup_fd = -1, pidfd = -1, error;
+        auto_close int cgroup_fd = -1;
+        int pidfd = -1, error;
         bool inside = true;
         sigset_t all, before;
 
@@ -107,8 +109,6 @@ static int contained_spawn(const struct child_setup *setup, const int *fd, size_
         if (pid == 0)
                 exec_child(setup, fd, count, cgroup_fd, inside);
         pthread_sigmask(SIG_SETMASK, &before, NULL);
-        if (cgroup_fd != -1)
-                close(cgroup_fd);
         if (error)
                 return error;
         *ret_pid = pid;
@@ -163,16 +163,7 @@ static char **make_environment(const struct child_setup *setup)
  * Errors are ignored, because an unprivileged haven-core has no OOM protection to pass on. */
 static void reset_oom_score(pid_t pid)
 {
-        char path[48];
-        int fd;
-
-        snprintf(path, sizeof(path), "/proc/%d/oom_score_adj", (int)pid);
-        fd = open(path, O_WRONLY | O_CLOEXEC);
-        if (fd == -1)
-                return;
-        if (write(fd, "0", 1) == -1)
-                errno = 0;
-        close(fd);
+        (void)file_write_value(PATH_FORMAT("/proc/%d/oom_score_adj", (int)pid), "0");
 }
 
 static void on_handle_closed(uv_handle_t *handle)
@@ -181,8 +172,7 @@ static void on_handle_closed(uv_handle_t *handle)
 
         if (--child->open_handles > 0)
                 return;
-        if (child->pidfd != -1)
-                close(child->pidfd);
+        cleanup_close(&child->pidfd);
         if (child->spawn)
                 child_spawn_unref(child->spawn);
         free(child);
@@ -319,7 +309,8 @@ static int spawn_contained(struct child *child, const struct child_setup *setup,
 
 static int spawn(struct child *child, const struct child_setup *setup)
 {
-        int null = -1, output = setup->output_fd > 0 ? setup->output_fd : STDERR_FILENO;
+        auto_close int null = -1;
+        int output = setup->output_fd > 0 ? setup->output_fd : STDERR_FILENO;
         size_t count = setup->second_extra_fd > 0 ? 5 : setup->extra_fd != -1 ? 4 : 3;
 
         if (setup->stdin_fd == -1 || setup->discard_stdout) {
@@ -330,11 +321,8 @@ static int spawn(struct child *child, const struct child_setup *setup)
         const int fd[] = {setup->stdin_fd == -1 ? null : setup->stdin_fd,
                           setup->discard_stdout ? null : output, output, setup->extra_fd,
                           setup->second_extra_fd};
-        int error = setup->containment ? spawn_contained(child, setup, fd, count)
-                                       : spawn_in_thread(child, setup, fd, count);
-        if (null != -1)
-                close(null);
-        return error;
+        return setup->containment ? spawn_contained(child, setup, fd, count)
+                                  : spawn_in_thread(child, setup, fd, count);
 }
 
 int child_start(const struct child_setup *setup, struct child **ret_child)

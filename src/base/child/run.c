@@ -140,7 +140,7 @@ static int wait_and_reap_child(struct child_run *run, pid_t pid, int output)
 
 int child_run(struct child_run *run)
 {
-        int output[2], failure[2], error;
+        int output[2], failure[2];
 
         run->used = 0;
         run->status = -1;
@@ -149,25 +149,21 @@ int child_run(struct child_run *run)
                 run->output[0] = '\0';
         if (pipe2(output, O_CLOEXEC) == -1)
                 return -errno;
-        if (pipe2(failure, O_CLOEXEC | O_NONBLOCK) == -1) {
-                error = -errno;
-                close(output[0]);
-                close(output[1]);
-                return error;
-        }
+        auto_close int output_reader = output[0], output_writer = output[1];
+        if (pipe2(failure, O_CLOEXEC | O_NONBLOCK) == -1)
+                return -errno;
+        auto_close int failure_reader = failure[0], failure_writer = failure[1];
         pid_t pid = fork();
+        if (pid == -1)
+                return -errno;
         if (pid == 0)
-                exec_command(run, output[1], failure[1]);
-        error = pid == -1 ? -errno : 0;
-        close(output[1]);
-        close(failure[1]);
-        if (pid != -1)
-                error = wait_and_reap_child(run, pid, output[0]);
+                exec_command(run, output_writer, failure_writer);
+        cleanup_close(&output_writer);
+        cleanup_close(&failure_writer);
+        int error = wait_and_reap_child(run, pid, output_reader);
         /* Read the errno of a failed execve() only after the child has exited. Waiting for it earlier would
          * exempt a hanging execve() from the time limit. */
-        (void)!read(failure[0], &run->exec_error, sizeof(run->exec_error));
-        close(output[0]);
-        close(failure[0]);
+        (void)!read(failure_reader, &run->exec_error, sizeof(run->exec_error));
         return error;
 }
 

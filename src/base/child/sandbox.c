@@ -2,20 +2,20 @@
 #include "base/child/sandbox.h"
 
 #include "base/child/pre_exec.h"
+#include "base/cleanup.h"
 #include "base/file.h"
+#include "base/system/privilege.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <grp.h>
 #include <linux/capability.h>
 #include <pwd.h>
-#include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #define URGENT_NICE_LEVEL (-15)
@@ -26,7 +26,7 @@
 /* Looks for the users `haven` and `nobody` in /etc/passwd, and prefers `haven` if both exist. */
 int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid)
 {
-        FILE *passwd = fopen("/etc/passwd", "re");
+        auto_fclose FILE *passwd = file_open_stream("/etc/passwd");
         const struct passwd *entry;
         int r = -ENOENT;
 
@@ -43,7 +43,6 @@ int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid)
                 if (own)
                         break;
         }
-        fclose(passwd);
         return r;
 }
 
@@ -68,15 +67,6 @@ static int drop_root(unsigned long left)
         return getuid() == 0 || geteuid() == 0 ? -EPERM : 0;
 }
 
-static int drop_capabilities(void)
-{
-        struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
-        struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = {0};
-
-        (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
-        return syscall(SYS_capset, &header, none) == -1 ? -errno : 0;
-}
-
 void sandbox_set_limits(void)
 {
         struct rlimit no_core = {0, 0};
@@ -91,16 +81,13 @@ void sandbox_set_limits(void)
 
 static int drop_privileges(unsigned long left)
 {
-        int r;
-
         pre_exec_reset_scheduling();
         sandbox_set_limits();
-        if (geteuid() == 0 || getuid() == 0) {
-                r = drop_root(left);
-                if (r != 0)
-                        return r;
-        }
-        return drop_capabilities();
+        int r = geteuid() == 0 || getuid() == 0 ? drop_root(left) : 0;
+        if (r != 0)
+                return r;
+        (void)prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0);
+        return privilege_keep_only(0) == -1 ? -errno : 0;
 }
 
 int sandbox_enter_for_commands(void)

@@ -1,6 +1,7 @@
 /* Merges, sorts and encodes lists of problems. */
 #include "base/problem/list.h"
 
+#include "base/array.h"
 #include "base/bytes.h"
 #include "base/parse.h"
 
@@ -19,14 +20,8 @@ void problem_list_free(struct problem_list *list)
 
 static int insert_at(struct problem_list *list, size_t at, const struct problem *p)
 {
-        if (list->count == list->capacity) {
-                size_t capacity = list->capacity ? 2 * list->capacity : 4;
-                struct problem *grown = reallocarray(list->item, capacity, sizeof(*grown));
-                if (!grown)
-                        return -ENOMEM;
-                list->item = grown;
-                list->capacity = capacity;
-        }
+        if (!ARRAY_RESERVE(list->item, list->capacity, list->count + 1))
+                return -ENOMEM;
         memmove(&list->item[at + 1], &list->item[at], (list->count - at) * sizeof(*p));
         list->item[at] = *p;
         list->count++;

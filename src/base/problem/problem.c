@@ -1,6 +1,7 @@
 /* Compares problems, and formats their severities, subjects and remedies. */
 #include "base/problem/problem.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <fnmatch.h>
@@ -62,20 +63,18 @@ const char *problem_format_subject(const struct problem *p, char text[static PRO
 
         /* For an arbiter problem, p->node is the node that observes the problem, so say "as seen by" and not
          * "on". */
-        if (strncmp(p->object, "arbiter ", strlen("arbiter ")) == 0) {
+        if (text_starts_with(p->object, "arbiter ")) {
                 text_format(text, PROBLEM_SUBJECT_SIZE, "%s arbiter%s%s", p->object + strlen("arbiter "),
                             node[0] ? " as seen by " : "", node);
                 return text;
         }
         /* For a failed fence device, p->node is the node that the device would fence. That node itself has no
          * fault, so do not say "on". */
-        if (node[0] && strncmp(p->object, "fence ", strlen("fence ")) == 0 &&
-            strncmp(p->code, "fence-", strlen("fence-")) == 0) {
+        if (node[0] && text_starts_with(p->object, "fence ") && text_starts_with(p->code, "fence-")) {
                 text_format(text, PROBLEM_SUBJECT_SIZE, "%s (used to fence %s)", p->object, node);
                 return text;
         }
-        const char *link =
-                strncmp(p->object, "ping-target ", strlen("ping-target ")) == 0 ? " as seen by " : " on ";
+        const char *link = text_starts_with(p->object, "ping-target ") ? " as seen by " : " on ";
         text_format(text, PROBLEM_SUBJECT_SIZE, "%s%s%s%s%s", p->object, group[0] ? " of group " : "", group,
                     node[0] ? link : "", node);
         return text;
