@@ -52,6 +52,11 @@ static json_t *make_ok_response(const char *text)
         return json;
 }
 
+static void send_error(struct api_client *c, enum api_error code, const char *text)
+{
+        api_client_send(c, api_error_response(code, text));
+}
+
 static json_t *wrap_in_object(const char *key, json_t *value)
 {
         json_t *json = json_pack("{s:o}", key, value);
@@ -138,11 +143,8 @@ static struct api_reply *create_pending_reply(struct api_client *c)
 static void handle_events_request(struct api *api, struct api_client *c, const struct request *r)
 {
         if (r->all && (r->follow || r->after)) {
-                api_client_send(
-                        c,
-                        api_error_response(
-                                API_ERROR_INVALID_REQUEST,
-                                "in an 'events' request, 'all' cannot be combined with 'follow' or 'after'"));
+                send_error(c, API_ERROR_INVALID_REQUEST,
+                           "in an 'events' request, 'all' cannot be combined with 'follow' or 'after'");
                 return;
         }
         if (r->all && api->hooks.gather_events) {
@@ -150,11 +152,9 @@ static void handle_events_request(struct api *api, struct api_client *c, const s
                 return;
         }
         if (!api->journal) {
-                api_client_send(
-                        c,
-                        api_error_response(
-                                API_ERROR_NOT_SUPPORTED,
-                                "this havend does not record events (it might be a witness); run the command on a cluster node"));
+                send_error(
+                        c, API_ERROR_NOT_SUPPORTED,
+                        "this havend does not record events (it might be a witness); run the command on a cluster node");
                 return;
         }
         journal_read(api->journal, r->after, r->count, send_event, c);
@@ -228,18 +228,17 @@ void api_handle_request(struct api *api, struct api_client *c, const char *line,
 
         enum api_error code = request_parse(line, n, &r, error);
         if (code != API_ERROR_NONE) {
-                api_client_send(c, api_error_response(code, error));
+                send_error(c, code, error);
                 return;
         }
         if (api->hooks.report) {
-                api_client_send(
-                        c,
-                        r.type == REQUEST_STATUS
-                                ? json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
-                                            api->hooks.report(api->user))
-                                : api_error_response(
-                                          API_ERROR_NOT_SUPPORTED,
-                                          "this havend is not a cluster node (it might be a witness) and supports only 'status'; send other commands to havend on a cluster node"));
+                if (r.type == REQUEST_STATUS)
+                        api_client_send(c, json_pack("{s:b, s:o}", "ok", 1, api->hooks.report_name,
+                                                     api->hooks.report(api->user)));
+                else
+                        send_error(
+                                c, API_ERROR_NOT_SUPPORTED,
+                                "this havend is not a cluster node (it might be a witness) and supports only 'status'; send other commands to havend on a cluster node");
                 return;
         }
         json_t *refusal = check_permission(api, c, &r);

@@ -26,13 +26,11 @@
 
 /* --- The file --- */
 
-/* Writes the lines of the event log to its file in a worker thread. A hung disk can therefore delay or lose
- * events, but never delays a heartbeat. */
+/* A worker thread appends the lines of the event log to its file, and rotates the file. A hung disk can therefore
+ * delay or lose events, but never delays a heartbeat. */
 
 /* Maximum size of an event as a JSON line. Escaping can expand each byte of the text to six ("\u001f"). */
 #define JOURNAL_LINE_MAX 4096
-
-/* The worker thread that appends to the event log file and rotates it. */
 
 /* Requested capacity, in bytes, of the pipe in which events queue up while the disk hangs. The kernel may
  * grant less. */
@@ -45,10 +43,9 @@ struct journal_disk {
         int pipe[2]; /* The thread reads from pipe[0]. */
         pthread_t thread;
         atomic_int error; /* Result of the most recent write: 0 or a negative errno. */
-        atomic_int
-                /* Reference count. The caller of journal_disk_open() and the worker thread each hold one
-                 * reference, because a hung disk can keep the thread running after journal_disk_close(). */
-                refcount;
+        /* The caller of journal_disk_open() and the worker thread each hold one reference, because a hung disk
+         * can keep the thread running after journal_disk_close(). */
+        atomic_int refcount;
         /* Only the worker thread uses the remaining fields. */
         char path[PATH_MAX];
         int fd;
@@ -279,10 +276,9 @@ static void append_to_buffer(struct journal *j, const char *lines, size_t n)
                 const char *newest = find_start_of_newest_lines(j->text, j->used);
                 j->used -= (size_t)(newest - j->text);
                 memmove(j->text, newest, j->used);
-                while (j->used + n >
-                       /* Grow the buffer until a quarter of it is free. Otherwise nearly every append would
-                        * have to discard old lines. */
-                       j->capacity / 4 * 3)
+                /* Grow the buffer until a quarter of it is free. Otherwise nearly every append would have to
+                 * discard old lines. */
+                while (j->used + n > j->capacity / 4 * 3)
                         j->capacity *= 2;
                 j->text = realloc(j->text, j->capacity);
                 assert(j->text);

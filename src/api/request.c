@@ -106,39 +106,16 @@ static const char *parse_duration(const json_t *value, span *duration)
 
 /* Copies a string, but rejects control characters. The text appears in logs, emails and on other users'
  * terminals, and must not be able to manipulate them. */
-static bool copy_printable_string(const json_t *value, char *text, size_t size)
+static const char *parse_string(const json_t *value, char *text, size_t size, const char *expected)
 {
         const char *string = json_string_value(value);
 
-        return string && text_is_sanitized(string) && text_copy(text, size, string);
+        return string && text_is_sanitized(string) && text_copy(text, size, string) ? NULL : expected;
 }
 
-static const char *parse_text(const json_t *value, char *text, size_t size)
+static const char *parse_nonempty_string(const json_t *value, char *text, size_t size, const char *expected)
 {
-        return copy_printable_string(value, text, size)
-                       ? NULL
-                       : "a text of up to 63 bytes, on one line and without control characters";
-}
-
-static const char *parse_monitored_object(const json_t *value, char *text, size_t size)
-{
-        return copy_printable_string(value, text, size) && text[0]
-                       ? NULL
-                       : "a monitored object: WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST";
-}
-
-static const char *parse_user_name(const json_t *value, char *text, size_t size)
-{
-        return copy_printable_string(value, text, size)
-                       ? NULL
-                       : "a name of up to 31 bytes, on one line and without control characters";
-}
-
-static const char *parse_resource_name(const json_t *value, char *text, size_t size)
-{
-        return copy_printable_string(value, text, size) && text[0]
-                       ? NULL
-                       : "the name of a resource, as 'haven status' shows it";
+        return json_string_length(value) > 0 ? parse_string(value, text, size, expected) : expected;
 }
 
 static const char *parse_bool(const json_t *value, bool *ret_bool)
@@ -169,13 +146,17 @@ static const char *parse_event_number(const json_t *value, uint64_t *after)
 
 static const char *parse_param(enum request_param part, const json_t *value, struct request *r)
 {
+        const char *short_text = "a text of up to 63 bytes, on one line and without control characters";
+
         switch (part) {
         case PARAM_GROUP: return parse_name(value, r->group);
         case PARAM_NODE: return parse_name(value, r->node);
         case PARAM_OPERATION: return parse_name(value, r->operation);
-        case PARAM_RESOURCE: return parse_resource_name(value, r->resource, sizeof(r->resource));
+        case PARAM_RESOURCE:
+                return parse_nonempty_string(value, r->resource, sizeof(r->resource),
+                                             "the name of a resource, as 'haven status' shows it");
         case PARAM_FOR: return parse_duration(value, &r->duration);
-        case PARAM_TEXT: return parse_text(value, r->text, sizeof(r->text));
+        case PARAM_TEXT: return parse_string(value, r->text, sizeof(r->text), short_text);
         case PARAM_ON: return parse_bool(value, &r->on);
         case PARAM_FOLLOW: return parse_bool(value, &r->follow);
         case PARAM_ALL: return parse_bool(value, &r->all);
@@ -183,9 +164,14 @@ static const char *parse_param(enum request_param part, const json_t *value, str
         case PARAM_FORCE: return parse_bool(value, &r->force);
         case PARAM_COUNT: return parse_count(value, &r->count);
         case PARAM_AFTER: return parse_event_number(value, &r->after);
-        case PARAM_ABOUT: return parse_monitored_object(value, r->about, sizeof(r->about));
-        case PARAM_WHO: return parse_user_name(value, r->who, sizeof(r->who));
-        case PARAM_SERVER: return parse_text(value, r->server, sizeof(r->server));
+        case PARAM_ABOUT:
+                return parse_nonempty_string(
+                        value, r->about, sizeof(r->about),
+                        "a monitored object: WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or @HOST");
+        case PARAM_WHO:
+                return parse_string(value, r->who, sizeof(r->who),
+                                    "a name of up to 31 bytes, on one line and without control characters");
+        case PARAM_SERVER: return parse_string(value, r->server, sizeof(r->server), short_text);
         }
         assert(!"a part of a request");
         return NULL;

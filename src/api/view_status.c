@@ -13,8 +13,6 @@
 
 /* --- Problems --- */
 
-/* Prints the list of problems, for 'haven health' and the beginning of 'haven status'. */
-
 #define LABEL_WIDTH 15
 #define INDENT      (2 + LABEL_WIDTH + 2)
 

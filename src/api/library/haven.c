@@ -140,10 +140,27 @@ static uint32_t copy_groups(const struct status_file *file, uint32_t serial, str
         return count;
 }
 
+/* Returns when the group's entry in the status file expires. After that time, the group counts as not running
+ * on this node. */
+static int64_t group_expiry_us(const struct status_snapshot *snapshot, const struct status_file_group *g)
+{
+        return g->everywhere ? snapshot->awake_until_us : snapshot->until_us;
+}
+
+/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by group_expiry_us() has
+ * passed. */
+static void expire_groups(struct status_snapshot *snapshot)
+{
+        for (uint32_t i = 0; i < snapshot->count; i++)
+                if (snapshot->now_us >= group_expiry_us(snapshot, &snapshot->group[i]))
+                        snapshot->group[i].state = HAVEN_AWAY;
+}
+
 /* Copies the status file into `snapshot`. The file has two lists of groups, and haven-core changes `serial` when it
  * makes the other list current. The copy is repeated if that happens while it is being made. */
 static void read_snapshot(struct haven *h, struct status_snapshot *snapshot)
 {
+        map_status_file(h);
         struct status_file *file = (struct status_file *)h->status_file;
 
         snapshot->valid = false;
@@ -165,22 +182,7 @@ static void read_snapshot(struct haven *h, struct status_snapshot *snapshot)
         for (uint32_t i = 0; i < snapshot->count; i++)
                 snapshot->group[i].name[HAVEN_NAME_SIZE - 1] = snapshot->group[i].node[HAVEN_NAME_SIZE - 1] =
                         '\0';
-}
-
-/* Returns when the group's entry in the status file expires. After that time, the group counts as not running
- * on this node. */
-static int64_t group_expiry_us(const struct status_snapshot *snapshot, const struct status_file_group *g)
-{
-        return g->everywhere ? snapshot->awake_until_us : snapshot->until_us;
-}
-
-/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by group_expiry_us() has
- * passed. */
-static void expire_groups(struct status_snapshot *snapshot)
-{
-        for (uint32_t i = 0; i < snapshot->count; i++)
-                if (snapshot->now_us >= group_expiry_us(snapshot, &snapshot->group[i]))
-                        snapshot->group[i].state = HAVEN_AWAY;
+        expire_groups(snapshot);
 }
 
 static struct status_file_group *find_group(struct status_file_group *group, uint32_t count, const char *name)
@@ -205,9 +207,7 @@ int haven_role(struct haven *h, const char *group, struct haven_role *ret_role)
         struct status_snapshot c;
 
         *ret_role = (struct haven_role){0};
-        map_status_file(h);
         read_snapshot(h, &c);
-        expire_groups(&c);
         const struct status_file_group *g = find_group(c.group, c.count, group);
         if (g)
                 fill_role(&c, g, ret_role);
@@ -303,9 +303,7 @@ int haven_next(struct haven *h, struct haven_event *e)
         /* Clear the pending notifications before reading the file, so that any change after the read causes
          * another wakeup. */
         drain_notifications(h);
-        map_status_file(h);
         read_snapshot(h, &c);
-        expire_groups(&c);
         schedule_next_wakeup(h, &c);
         for (uint32_t i = 0; i < c.count; i++) {
                 struct status_file_group *reported =
@@ -349,9 +347,7 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
         /* Read havend's messages before the status file. havend records a granted lock in the file before it
          * sends the lock's fencing token, so any token received here is already in the file. */
         poll_lock(h, l);
-        map_status_file(h);
         read_snapshot(h, &c);
-        expire_groups(&c);
         const struct status_file_group *g = find_group(c.group, c.count, l->name);
         bool ours = l->token && !l->lost && g && g->token == l->token && g->state != HAVEN_AWAY;
         if (ours)
