@@ -4,6 +4,7 @@
 
 #include "base/child/child.h"
 #include "base/child/environment.h"
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -57,8 +58,7 @@ static void notify_parent_ready(struct daemon_context *context)
                 log_warning(
                         "haven-ldirectord: cannot report that the daemon is ready, because its parent process has "
                         "already exited; the daemon keeps running, and no action is needed");
-        close(context->ready_fd);
-        context->ready_fd = -1;
+        cleanup_close(&context->ready_fd);
 }
 
 static void finish_shutdown(struct daemon_context *context)
@@ -131,17 +131,14 @@ static const struct ldirectord_service *find_parsed_service(const struct daemon_
 
 static void on_ipvs_table_change(void *user, const struct lb_change *c)
 {
-        static const char *const tags[] = {[LDIRECTORD_STARTING] = "start",
-                                           [LDIRECTORD_RUNNING] = "start",
-                                           [LDIRECTORD_STOPPING] = "stop",
-                                           [LDIRECTORD_RELOADING] = "start"};
         struct daemon_context *context = user;
+        const char *tag = context->state == LDIRECTORD_STOPPING ? "stop" : "start";
         char text[LDIRECTORD_CHANGE_TEXT_SIZE];
         const struct director_plan *p = director_get_plan(context->director);
         const struct ldirectord_service *service =
                 find_parsed_service(context, plan_find_service(p, &c->service->key));
 
-        ldirectord_log("%s", ldirectord_format_table_change(c, p, tags[context->state], text));
+        ldirectord_log("%s", ldirectord_format_table_change(c, p, tag, text));
         if (c->server && service)
                 ldirectord_mail_server_change(&context->loop, &context->instance->file, service,
                                               context->state, c, ldirectord_is_fallback_change(c, p), text);
@@ -355,7 +352,6 @@ static void on_poll_timer(uv_timer_t *timer)
 
 static void on_loop_prepare(uv_prepare_t *handle)
 {
-        (void)handle;
         ldirectord_log_flush();
 }
 

@@ -78,8 +78,8 @@ bool ldirectord_is_havend_running(void)
 enum havend_config_usage ldirectord_query_havend_config_use(const char *config, char who[static 128])
 {
         bool runs;
-        json_t *answer = query_havend("lvs", &runs), *director;
-        const json_t *lvs = json_object_get(answer, "lvs");
+        json_auto_t *answer = query_havend("lvs", &runs);
+        const json_t *lvs = json_object_get(answer, "lvs"), *director;
         enum havend_config_usage found = runs && !lvs ? HAVEND_USAGE_UNKNOWN : HAVEND_USAGE_NONE;
         size_t i;
 
@@ -94,6 +94,5 @@ enum havend_config_usage ldirectord_query_havend_config_use(const char *config, 
                 snprintf(who, 128, "director %s of group %s", json_get_string(director, "name"),
                          json_get_string(director, "group"));
         }
-        json_decref(answer);
         return found;
 }

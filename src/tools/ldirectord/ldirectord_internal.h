@@ -1,11 +1,11 @@
 /* Declarations shared by the files of haven-ldirectord, a drop-in replacement for ldirectord that runs
  * haven's director without a cluster.
  *
- * main.c      the command line, and the commands that control the running daemon
- * daemon.c       the daemon: the director, its configuration file, and signals
- * log.c       the log and the monitor files, in ldirectord's format
- * mail_alerts.c      the mails that the configuration requests
- * havend_query.c   detects whether a director in havend uses the same file */
+ * main.c          the command line, and the commands that control the running daemon
+ * daemon.c        the daemon: the director, its configuration file, and signals
+ * log.c           the log and the monitor files, in ldirectord's format
+ * mail_alerts.c   the mails that the configuration requests
+ * havend_query.c  detects whether a director in havend uses the same file */
 #pragma once
 
 #include "resource/director/director.h"

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "resource/director/ipvs/ipvs.h"
 #include "state/paths.h"
+#include "state/supervisor_ipc.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -253,16 +254,6 @@ static bool write_pid_file(const struct ldirectord_instance *instance)
         return (file ? fclose(file) == 0 : false) && written;
 }
 
-static void redirect_stdio_to_null(void)
-{
-        int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-
-        for (int fd = 0; null != -1 && fd < 3; fd++)
-                dup2(null, fd);
-        if (null > 2)
-                close(null);
-}
-
 /* Returns whether IPVS is available, and prints an error if not. Loads the module ip_vs if the kernel has not
  * loaded it. */
 static bool has_ipvs(void)
@@ -309,7 +300,7 @@ static int start_daemon(struct ldirectord_instance *instance)
                 fprintf(stderr, "Can not open %s: %m\n", instance->pid_path);
                 return EXIT_ERROR;
         }
-        redirect_stdio_to_null();
+        supervisor_detach_stdio();
         if (chdir("/") == -1)
                 log_warning(
                         "haven-ldirectord: cannot change the working directory to /: %m; the daemon continues in the current directory");
