@@ -36,6 +36,9 @@ static void print_metric_header(FILE *to, const char *name)
         fprintf(to, "# HELP haven_%s %s\n# TYPE haven_%s %s\n", name, m->help, name, m->type);
 }
 
+/* The labels of a sample, as alternating names and values. */
+#define LABELS(...) ((const char *const[]){__VA_ARGS__, NULL})
+
 static void print_label(FILE *to, const char *before, const char *name, const char *value)
 {
         fprintf(to, "%s%s=\"", before, name);
@@ -50,23 +53,19 @@ static void print_label(FILE *to, const char *before, const char *name, const ch
         fputc('"', to);
 }
 
-/* Prints one sample in the form haven_NAME{A="x",B="y"} VALUE. If `b` is NULL, there is only one label; if
- * `a` is also NULL, there is none. */
-static void print_sample(FILE *to, const char *name, const char *a, const char *x, const char *b,
-                         const char *y, double value)
+/* Prints one sample in the form haven_NAME{A="x",B="y"} VALUE. `labels` is from LABELS(), or NULL. */
+static void print_sample(FILE *to, const char *name, const char *const *labels, double value)
 {
         fprintf(to, "haven_%s", name);
-        if (a)
-                print_label(to, "{", a, x);
-        if (b)
-                print_label(to, ",", b, y);
-        fprintf(to, "%s %.15g\n", a ? "}" : "", value);
+        for (size_t i = 0; labels && labels[i]; i += 2)
+                print_label(to, i == 0 ? "{" : ",", labels[i], labels[i + 1]);
+        fprintf(to, "%s %.15g\n", labels ? "}" : "", value);
 }
 
 static void print_gauge(FILE *to, const char *name, double value)
 {
         print_metric_header(to, name);
-        print_sample(to, name, NULL, NULL, NULL, NULL, value);
+        print_sample(to, name, NULL, value);
 }
 
 static void print_cluster_metrics(const json_t *view, FILE *to)
@@ -74,11 +73,10 @@ static void print_cluster_metrics(const json_t *view, FILE *to)
         const json_t *quorum = json_object_get(view, "quorum");
 
         print_metric_header(to, "info");
-        fputs("haven_info", to);
-        print_label(to, "{", "version", json_get_string(view, "version"));
-        print_label(to, ",", "cluster", json_get_string(view, "cluster"));
-        print_label(to, ",", "node", json_get_string(view, "self"));
-        fputs("} 1\n", to);
+        print_sample(to, "info",
+                     LABELS("version", json_get_string(view, "version"), "cluster",
+                            json_get_string(view, "cluster"), "node", json_get_string(view, "self")),
+                     1);
         print_gauge(to, "quorum", json_get_bool(quorum, "held"));
         print_gauge(to, "votes", (double)json_get_integer(quorum, "votes"));
         print_gauge(to, "votes_needed", (double)json_get_integer(quorum, "needed"));
@@ -117,12 +115,12 @@ static void print_health_metrics(const json_t *view, FILE *to)
 
         print_metric_header(to, "health");
         for (const char *const *s = health_states; *s; s++)
-                print_sample(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
+                print_sample(to, "health", LABELS("state", *s), strcmp(health, *s) == 0);
         if (!problems) /* Earlier releases of havend do not send a list of problems, so omit those metrics. */
                 return;
         print_metric_header(to, "problems");
         for (const char *const *s = severities; *s; s++)
-                print_sample(to, "problems", "severity", *s, NULL, NULL, count_problems(problems, *s));
+                print_sample(to, "problems", LABELS("severity", *s), count_problems(problems, *s));
         print_metric_header(to, "problem");
         for (size_t i = 0; i < json_array_size(problems); i++)
                 print_problem(json_array_get(problems, i), to);
@@ -138,7 +136,7 @@ static void print_states(const json_t *list, const char *name, const char *what,
         json_array_foreach(list, i, one)
         {
                 for (const char *const *s = states; *s; s++)
-                        print_sample(to, name, what, json_get_string(one, "name"), "state", *s,
+                        print_sample(to, name, LABELS(what, json_get_string(one, "name"), "state", *s),
                                      strcmp(json_get_string(one, "state"), *s) == 0);
         }
 }
@@ -162,16 +160,18 @@ static void for_each_nested(const json_t *outer, const char *key,
 
 static void print_link_up(const json_t *node, const json_t *link, FILE *to)
 {
-        print_sample(to, "link_up", "peer", json_get_string(node, "name"), "link",
-                     json_get_string(link, "name"), json_has_string(link, "state", "up"));
+        print_sample(to, "link_up",
+                     LABELS("peer", json_get_string(node, "name"), "link", json_get_string(link, "name")),
+                     json_has_string(link, "state", "up"));
 }
 
 static void print_heartbeat_age(const json_t *node, const json_t *link, FILE *to)
 {
         if (json_get_integer(link, "silent_us") >= 0)
-                print_sample(to, "link_silent_seconds", "peer", json_get_string(node, "name"), "link",
-                             json_get_string(link, "name"),
-                             (double)json_get_integer(link, "silent_us") / 1e6);
+                print_sample(
+                        to, "link_silent_seconds",
+                        LABELS("peer", json_get_string(node, "name"), "link", json_get_string(link, "name")),
+                        (double)json_get_integer(link, "silent_us") / 1e6);
 }
 
 static void print_link_metrics(const json_t *view, FILE *to)
@@ -202,8 +202,10 @@ static bool is_group_active(const json_t *view, const json_t *group)
 static void print_check_up(const json_t *group, const json_t *check, FILE *to)
 {
         if (!json_has_string(check, "state", "unknown"))
-                print_sample(to, "check_up", "group", json_get_string(group, "name"), "check",
-                             json_get_string(check, "name"), json_has_string(check, "state", "up"));
+                print_sample(to, "check_up",
+                             LABELS("group", json_get_string(group, "name"), "check",
+                                    json_get_string(check, "name")),
+                             json_has_string(check, "state", "up"));
 }
 
 static void print_group_metrics(const json_t *view, FILE *to)
@@ -214,37 +216,34 @@ static void print_group_metrics(const json_t *view, FILE *to)
         print_metric_header(to, "group_active");
         json_array_foreach(groups, i, group)
         {
-                print_sample(to, "group_active", "group", json_get_string(group, "name"), NULL, NULL,
+                print_sample(to, "group_active", LABELS("group", json_get_string(group, "name")),
                              is_group_active(view, group));
         }
         print_metric_header(to, "group_everywhere");
         json_array_foreach(groups, i, group)
         {
-                print_sample(to, "group_everywhere", "group", json_get_string(group, "name"), NULL, NULL,
+                print_sample(to, "group_everywhere", LABELS("group", json_get_string(group, "name")),
                              json_object_get(group, "everywhere") != NULL);
         }
         print_metric_header(to, "group_started_timestamp_seconds");
         json_array_foreach(groups, i, group)
         {
                 if (json_get_integer(group, "since_us") > 0)
-                        print_sample(to, "group_started_timestamp_seconds", "group",
-                                     json_get_string(group, "name"), NULL, NULL,
+                        print_sample(to, "group_started_timestamp_seconds",
+                                     LABELS("group", json_get_string(group, "name")),
                                      (double)json_get_integer(group, "since_us") / 1e6);
         }
         print_metric_header(to, "check_up");
         for_each_nested(groups, "checks", print_check_up, to);
 }
 
-static void print_failover_sample(const json_t *group, const char *reason, const char *part, FILE *to)
+static void print_failover_samples(const json_t *group, const char *reason, FILE *to)
 {
         const json_t *t = json_object_get(json_object_get(group, "takeovers"), reason);
-        bool count = strcmp(part, "count") == 0;
+        const char *const *labels = LABELS("group", json_get_string(group, "name"), "reason", reason);
 
-        fprintf(to, "haven_takeover_seconds_%s", part);
-        print_label(to, "{", "group", json_get_string(group, "name"));
-        print_label(to, ",", "reason", reason);
-        fprintf(to, "} %.15g\n",
-                count ? (double)json_get_integer(t, "count") : (double)json_get_integer(t, "total_us") / 1e6);
+        print_sample(to, "takeover_seconds_sum", labels, (double)json_get_integer(t, "total_us") / 1e6);
+        print_sample(to, "takeover_seconds_count", labels, (double)json_get_integer(t, "count"));
 }
 
 static void print_failover_metrics(const json_t *view, FILE *to)
@@ -257,10 +256,8 @@ static void print_failover_metrics(const json_t *view, FILE *to)
         {
                 if (json_object_get(group, "everywhere"))
                         continue;
-                print_failover_sample(group, "lost", "sum", to);
-                print_failover_sample(group, "lost", "count", to);
-                print_failover_sample(group, "planned", "sum", to);
-                print_failover_sample(group, "planned", "count", to);
+                print_failover_samples(group, "lost", to);
+                print_failover_samples(group, "planned", to);
         }
 }
 
@@ -277,29 +274,33 @@ static void print_group_failures(const json_t *view, FILE *to)
                 json_array_foreach(json_object_get(view, "nodes"), k, node)
                 {
                         const char *name = json_get_string(node, "name");
-                        print_sample(to, "group_failed", "group", json_get_string(group, "name"), "node",
-                                     name, text_has_word(json_get_string(group, "failed_on"), name));
+                        print_sample(to, "group_failed",
+                                     LABELS("group", json_get_string(group, "name"), "node", name),
+                                     text_has_word(json_get_string(group, "failed_on"), name));
                 }
         }
 }
 
 static void print_replica_in_sync(const json_t *group, const json_t *copy, FILE *to)
 {
-        print_sample(to, "copy_counts", "group", json_get_string(group, "name"), "node",
-                     json_get_string(copy, "node"), json_get_bool(copy, "counts"));
+        print_sample(to, "copy_counts",
+                     LABELS("group", json_get_string(group, "name"), "node", json_get_string(copy, "node")),
+                     json_get_bool(copy, "counts"));
 }
 
 static void print_replica_lag(const json_t *group, const json_t *copy, FILE *to)
 {
         if (json_get_integer(copy, "behind_seconds") >= 0)
-                print_sample(to, "copy_behind_seconds", "group", json_get_string(group, "name"), "node",
-                             json_get_string(copy, "node"), (double)json_get_integer(copy, "behind_seconds"));
+                print_sample(to, "copy_behind_seconds",
+                             LABELS("group", json_get_string(group, "name"), "node",
+                                    json_get_string(copy, "node")),
+                             (double)json_get_integer(copy, "behind_seconds"));
 }
 
 static void print_replica_delay(const json_t *group, const json_t *copy, FILE *to)
 {
-        print_sample(to, "copy_delay_seconds", "group", json_get_string(group, "name"), "node",
-                     json_get_string(copy, "node"),
+        print_sample(to, "copy_delay_seconds",
+                     LABELS("group", json_get_string(group, "name"), "node", json_get_string(copy, "node")),
                      json_get_integer(copy, "delay_us") > 0 ? (double)json_get_integer(copy, "delay_us") / 1e6
                                                             : 0);
 }
@@ -324,14 +325,15 @@ static void print_watch_and_packet_counts(const json_t *view, FILE *to)
         json_array_foreach(json_object_get(view, "watches"), i, one)
         {
                 for (size_t s = 0; s < 3; s++)
-                        print_sample(to, "watch_services", "watch", json_get_string(one, "name"), "state",
-                                     states[s], (double)json_get_integer(one, states[s]));
+                        print_sample(to, "watch_services",
+                                     LABELS("watch", json_get_string(one, "name"), "state", states[s]),
+                                     (double)json_get_integer(one, states[s]));
         }
         print_metric_header(to, "packets_refused_total");
         json_array_foreach(json_object_get(view, "refused"), i, one)
         {
-                print_sample(to, "packets_refused_total", "reason", json_get_string(one, "reason"), NULL,
-                             NULL, (double)json_get_integer(one, "count"));
+                print_sample(to, "packets_refused_total", LABELS("reason", json_get_string(one, "reason")),
+                             (double)json_get_integer(one, "count"));
         }
 }
 
@@ -381,8 +383,9 @@ static void print_virtual_service_metrics(const json_t *directors, FILE *to)
                 {
                         json_array_foreach(json_object_get(director, "services"), k, service)
                         {
-                                print_sample(to, rows[r].name, "group", json_get_string(director, "group"),
-                                             "virtual", json_get_string(service, "service"),
+                                print_sample(to, rows[r].name,
+                                             LABELS("group", json_get_string(director, "group"), "virtual",
+                                                    json_get_string(service, "service")),
                                              rows[r].value(service));
                         }
                 }
@@ -448,11 +451,11 @@ static void print_server_metric(const struct server_metric *m, const json_t *dir
                         double value = m->value(server);
                         if (value < 0)
                                 continue;
-                        fprintf(to, "haven_%s", m->name);
-                        print_label(to, "{", "group", json_get_string(director, "group"));
-                        print_label(to, ",", "virtual", json_get_string(service, "service"));
-                        print_label(to, ",", "server", json_get_string(server, "address"));
-                        fprintf(to, "} %.15g\n", value);
+                        print_sample(to, m->name,
+                                     LABELS("group", json_get_string(director, "group"), "virtual",
+                                            json_get_string(service, "service"), "server",
+                                            json_get_string(server, "address")),
+                                     value);
                 }
         }
 }
@@ -486,10 +489,10 @@ static void print_arbiter_metrics(const json_t *view, FILE *to)
                 return;
         print_metric_header(to, "arbiter_up");
         if (fails || answered)
-                print_sample(to, "arbiter_up", "type", type, NULL, NULL, !fails);
+                print_sample(to, "arbiter_up", LABELS("type", type), !fails);
         print_metric_header(to, "arbiter_silent_seconds");
         if (answered)
-                print_sample(to, "arbiter_silent_seconds", "type", type, NULL, NULL,
+                print_sample(to, "arbiter_silent_seconds", LABELS("type", type),
                              (double)json_get_integer(quorum, "age_us") / 1e6);
 }
 
@@ -514,24 +517,25 @@ static void print_lock_metrics(const json_t *view, FILE *to)
         json_array_foreach(locks, i, lock)
         {
                 if (json_get_string(lock, "node")[0])
-                        print_sample(to, "lock_held", "lock", json_get_string(lock, "name"), "node",
-                                     json_get_string(lock, "node"), 1);
+                        print_sample(to, "lock_held",
+                                     LABELS("lock", json_get_string(lock, "name"), "node",
+                                            json_get_string(lock, "node")),
+                                     1);
         }
         print_metric_header(to, "lock_waiting_nodes");
         json_array_foreach(locks, i, lock)
         {
-                print_sample(to, "lock_waiting_nodes", "lock", json_get_string(lock, "name"), NULL, NULL,
+                print_sample(to, "lock_waiting_nodes", LABELS("lock", json_get_string(lock, "name")),
                              count_words(json_get_string(lock, "waiting")));
         }
 }
 
 static void print_monitored_service_sample(const char *name, const json_t *watched, bool value, FILE *to)
 {
-        fprintf(to, "haven_%s", name);
-        print_label(to, "{", "watch", json_get_string(watched, "watch"));
-        print_label(to, ",", "service", json_get_string(watched, "service"));
-        print_label(to, ",", "host", json_get_string(watched, "host"));
-        fprintf(to, "} %d\n", value);
+        print_sample(to, name,
+                     LABELS("watch", json_get_string(watched, "watch"), "service",
+                            json_get_string(watched, "service"), "host", json_get_string(watched, "host")),
+                     value);
 }
 
 static void print_health_check_metrics(const json_t *checks, FILE *to)
@@ -543,7 +547,7 @@ static void print_health_check_metrics(const json_t *checks, FILE *to)
         json_array_foreach(json_object_get(checks, "own"), i, one)
         {
                 if (!json_has_string(one, "state", "unknown"))
-                        print_sample(to, "node_check_up", "check", json_get_string(one, "name"), NULL, NULL,
+                        print_sample(to, "node_check_up", LABELS("check", json_get_string(one, "name")),
                                      json_has_string(one, "state", "up"));
         }
         print_metric_header(to, "watched_up");

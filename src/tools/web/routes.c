@@ -391,22 +391,17 @@ static enum MHD_Result handle_node_health(struct web_context *w, struct web_requ
                                                        : MHD_YES;
 }
 
-/* The paths that return JSON from havend: the request to send, and the member of the response to return. */
-static const struct json_route {
+/* A path that requires a trusted client or a login. Without a handler, it returns JSON from havend. */
+struct route_entry {
         const char *path;
-        const char *request;
-        const char *member; /* NULL for the whole response */
+        const char *request; /* the request to send to havend */
+        const char *member;  /* the member of the response to return; NULL for the whole response */
         int64_t max_age_ms, timeout_ms;
-} json_routes[] = {
-        {"/status", STATUS_REQUEST, "view", 500, 1000},
-        {"/events", "{\"command\": \"events\", \"count\": 100}", "events", 500, 1000},
-        {"/timeline", "{\"command\": \"events\", \"count\": 100, \"all\": true}", NULL, 1000, 10000},
-        {"/checks", CHECKS_REQUEST, "checks", 1000, 1000},
-        {"/lvs", "{\"command\": \"lvs\"}", "lvs", 1000, 2000},
+        enum MHD_Result (*handler)(struct web_context *, struct web_request *);
 };
 
 static enum MHD_Result handle_json_route(struct web_context *w, struct web_request *request,
-                                         const struct json_route *route)
+                                         const struct route_entry *route)
 {
         const json_t *answer;
 
@@ -507,29 +502,23 @@ static enum MHD_Result handle_event_stream(struct web_context *w, struct web_req
                               "too many event streams are open; try again later");
 }
 
-static const struct json_route *find_json_route(const char *url)
+static const struct route_entry *find_route(const char *url)
 {
-        for (size_t i = 0; i < ARRAY_SIZE(json_routes); i++)
-                if (strcmp(json_routes[i].path, url) == 0)
-                        return &json_routes[i];
-        return NULL;
-}
+        static const struct route_entry routes[] = {
+                {"/status", STATUS_REQUEST, "view", 500, 1000},
+                {"/events", "{\"command\": \"events\", \"count\": 100}", "events", 500, 1000},
+                {"/timeline", "{\"command\": \"events\", \"count\": 100, \"all\": true}", NULL, 1000, 10000},
+                {"/checks", CHECKS_REQUEST, "checks", 1000, 1000},
+                {"/lvs", "{\"command\": \"lvs\"}", "lvs", 1000, 2000},
+                {"/explain", .handler = handle_explain},
+                {"/foresee", .handler = handle_placement_simulation},
+                {"/live", .handler = handle_event_stream},
+                {"/metrics", .handler = handle_metrics},
+        };
 
-typedef enum MHD_Result route_handler_fn(struct web_context *, struct web_request *);
-
-static route_handler_fn *find_route_handler(const char *url)
-{
-        static const struct {
-                const char *path;
-                route_handler_fn *answer;
-        } answers[] = {{"/explain", handle_explain},
-                       {"/foresee", handle_placement_simulation},
-                       {"/live", handle_event_stream},
-                       {"/metrics", handle_metrics}};
-
-        for (size_t i = 0; i < ARRAY_SIZE(answers); i++)
-                if (strcmp(answers[i].path, url) == 0)
-                        return answers[i].answer;
+        for (size_t i = 0; i < ARRAY_SIZE(routes); i++)
+                if (strcmp(routes[i].path, url) == 0)
+                        return &routes[i];
         return NULL;
 }
 
@@ -549,10 +538,9 @@ static enum MHD_Result handle_protected_path(struct web_context *w, struct web_r
                                              const char *url)
 {
         const struct dashboard_file *file = dashboard_find_file(url);
-        const struct json_route *detail = find_json_route(url);
-        route_handler_fn *answer = find_route_handler(url);
+        const struct route_entry *route = find_route(url);
 
-        if (!file && !detail && !answer)
+        if (!file && !route)
                 return reply_not_found(request);
         if (request->id.error)
                 return reply_text(request, MHD_HTTP_UNAUTHORIZED, request->id.error);
@@ -563,7 +551,7 @@ static enum MHD_Result handle_protected_path(struct web_context *w, struct web_r
                 return reply_access_denied(w, request);
         if (file)
                 return reply_file(request, file->content_type, file->text, (size_t)(file->end - file->text));
-        return detail ? handle_json_route(w, request, detail) : answer(w, request);
+        return route->handler ? route->handler(w, request) : handle_json_route(w, request, route);
 }
 
 enum MHD_Result web_handle_request(struct web_context *w, struct web_request *request, const char *url,

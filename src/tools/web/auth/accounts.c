@@ -10,7 +10,6 @@
 
 #include <crypt.h>
 #include <errno.h>
-#include <signal.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>

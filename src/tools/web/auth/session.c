@@ -154,8 +154,6 @@ void web_session_format_cookie(const struct web_session *s, char *text, size_t s
 
 /* --- Authenticating a request --- */
 
-/* Authenticates the requests of haven-web by their API token or session cookie. */
-
 #define LOG_LINES_PER_SECOND_MAX 5
 
 /* Returns the API token of the request, or NULL. A bearer token without haven's prefix is ignored, because a
