@@ -6,7 +6,6 @@
 #include "config/strict.h"
 #include "config/validate/validate.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* Value types. */
@@ -162,25 +161,17 @@ static void report_server_conflict(struct config_tree *t, const struct config_gr
                         r->name, o->name, og->name, r->nfs.port);
 }
 
-static void validate_nfs_server(struct config_tree *t, const struct config *c, size_t group, size_t resource)
+static void validate_nfs_server(struct config_tree *t, const struct config *c, const struct config_group *g,
+                                const struct config_resource *r)
 {
-        const struct config_resource *r = &c->group[group].resource[resource];
-
-        validate_storage_paths(t, &c->group[group], r);
-        require_listen_address_first(t, &c->group[group], r);
+        validate_storage_paths(t, g, r);
+        require_listen_address_first(t, g, r);
         if (r->nfs.nfsv3)
-                validate_nfsv3(t, &c->group[group], r);
-        for (size_t g = 0; g <= group; g++)
-                for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)
-                        if (c->group[g].resource[i].kind == RESOURCE_NFS)
-                                report_server_conflict(t, &c->group[g], &c->group[g].resource[i],
-                                                       &c->group[group], r);
+                validate_nfsv3(t, g, r);
+        config_validate_against_earlier(t, c, g, r, report_server_conflict);
 }
 
 void config_validate_nfs(struct config_tree *t, const struct config *c)
 {
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t i = 0; i < c->group[g].resource_count; i++)
-                        if (c->group[g].resource[i].kind == RESOURCE_NFS)
-                                validate_nfs_server(t, c, g, i);
+        config_validate_each(t, c, RESOURCE_NFS, validate_nfs_server);
 }

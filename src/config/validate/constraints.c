@@ -1,7 +1,6 @@
 /* Validates a group's placement constraints and its policies for failures, freezing, live migration and read
  * replicas. Called by config_validate(). */
 #include "base/cleanup.h"
-
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
@@ -13,7 +12,6 @@
 #include "config/strict.h"
 #include "config/validate/validate.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* --- Capacity --- */
@@ -511,8 +509,7 @@ static void config_validate_instances(struct config_tree *t, const struct config
 static bool find_own_freeze_blocker(const struct config *c, const struct config_group *g, char *text,
                                     size_t size)
 {
-        bool weak = c->arbiter.type != ARBITER_MAJORITY && !config_arbiter_is_strong(c->arbiter.type) &&
-                    c->node_count % 2 == 0;
+        bool weak = !config_arbiter_is_strong(c->arbiter.type) && c->node_count % 2 == 0;
 
         if (config_find_freeze_blocker(g, text, size))
                 return true;

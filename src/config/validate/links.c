@@ -2,8 +2,6 @@
  * config_validate(). */
 #include "config/validate/validate.h"
 
-#include "config/schema/schema.h"
-
 #include <string.h>
 
 const char *config_host_address_error(const struct ip *ip)

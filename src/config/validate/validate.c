@@ -24,6 +24,25 @@ static struct config_location setting_location(const struct config_tree *t, cons
         return w ? w->place : e ? e->place : (struct config_location){0};
 }
 
+void config_validate_each(struct config_tree *t, const struct config *c, enum resource_type_id kind,
+                          resource_validate_fn *validate)
+{
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (size_t i = 0; i < g->resource_count; i++)
+                        if (g->resource[i].kind == kind)
+                                validate(t, c, g, &g->resource[i]);
+}
+
+void config_validate_against_earlier(struct config_tree *t, const struct config *c,
+                                     const struct config_group *g, const struct config_resource *r,
+                                     resource_pair_validate_fn *validate)
+{
+        for (const struct config_group *og = c->group; og <= g; og++)
+                for (size_t i = 0; i < og->resource_count && &og->resource[i] != r; i++)
+                        if (og->resource[i].kind == r->kind)
+                                validate(t, og, &og->resource[i], g, r);
+}
+
 /* Timing. */
 
 static void validate_heartbeat_timing(struct config_tree *t, const struct config *c)
@@ -493,8 +512,9 @@ static bool is_docker_daemon(const struct config_resource *r)
         return r->kind == RESOURCE_SERVICE && strcmp(r->service.unit, "docker.service") == 0;
 }
 
-static void validate_runs_in_target(struct config_tree *t, const struct config_group *g,
-                                    const struct config_resource *r)
+/* Verifies that `runs-in` names exactly one earlier resource of the group. */
+static void validate_runs_in(struct config_tree *t, const struct config *c, const struct config_group *g,
+                             const struct config_resource *r)
 {
         const struct config_resource *docker = NULL;
         size_t hosts = 0;
@@ -523,15 +543,6 @@ static void validate_runs_in_target(struct config_tree *t, const struct config_g
                         t, r->place,
                         "ocf %s: the agent cannot confirm that the container is stopped while service %s is not running, which blocks group %s; add runs-in = %s, and do not enable Docker's live-restore",
                         r->name, docker->name, g->name, docker->name);
-}
-
-/* Verifies that `runs-in` names exactly one earlier resource of the group. */
-static void validate_runs_in(struct config_tree *t, const struct config *c)
-{
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t i = 0; i < c->group[g].resource_count; i++)
-                        if (c->group[g].resource[i].kind == RESOURCE_OCF)
-                                validate_runs_in_target(t, &c->group[g], &c->group[g].resource[i]);
 }
 
 static void validate_accepted_codes(struct config_tree *t, const struct config *c)
@@ -569,7 +580,7 @@ void config_validate(struct config_tree *t, const struct config *c)
                         config_validate_node_check(t, &c->node[i].check[k]);
         for (size_t g = 0; g < c->group_count; g++)
                 validate_group(t, c, g);
-        config_validate_vip_link_layer(t, c);
+        config_validate_each(t, c, RESOURCE_ADDRESS, config_validate_vip_link_layer);
         config_validate_bgp(t, c);
         config_validate_node_overrides(t, c);
         config_validate_macs(t, c);
@@ -582,7 +593,7 @@ void config_validate(struct config_tree *t, const struct config *c)
         for (size_t k = 0; k < resource_type_count; k++)
                 if (resource_types[k]->validate_all)
                         resource_types[k]->validate_all(t, c);
-        validate_runs_in(t, c);
+        config_validate_each(t, c, RESOURCE_OCF, validate_runs_in);
         config_validate_independent_resources(t, c);
         config_validate_constraints(t, c);
         config_validate_same_paths(t, c);

@@ -12,6 +12,21 @@
 /* Runs all validations. */
 void config_validate(struct config_tree *t, const struct config *c);
 
+typedef void resource_validate_fn(struct config_tree *t, const struct config *c, const struct config_group *g,
+                                  const struct config_resource *r);
+/* `o` in group `og` precedes `r` in group `g`. */
+typedef void resource_pair_validate_fn(struct config_tree *t, const struct config_group *og,
+                                       const struct config_resource *o, const struct config_group *g,
+                                       const struct config_resource *r);
+
+/* Calls `validate` for each resource of the type `kind`, in the order of the configuration. */
+void config_validate_each(struct config_tree *t, const struct config *c, enum resource_type_id kind,
+                          resource_validate_fn *validate);
+/* Calls `validate` for each resource that precedes `r` in the configuration and has the same type. */
+void config_validate_against_earlier(struct config_tree *t, const struct config *c,
+                                     const struct config_group *g, const struct config_resource *r,
+                                     resource_pair_validate_fn *validate);
+
 /* Validates the heartbeat links. Defined in links.c. */
 void config_validate_links(struct config_tree *t, const struct config *c);
 /* Returns the reason why `ip` cannot be the address of a host that other hosts reach, or NULL if it can. */
@@ -45,8 +60,8 @@ void config_validate_fence_targets(struct config_tree *t, const struct config *c
 /* Validates watches and alerts against each other and against the rest of the configuration. */
 void config_validate_watches(struct config_tree *t, const struct config *c);
 
-/* Validates the link-layer settings of virtual IPs. */
-void config_validate_vip_link_layer(struct config_tree *t, const struct config *c);
+/* Validates the link-layer settings of a virtual IP. */
+resource_validate_fn config_validate_vip_link_layer;
 
 /* Validates the resources that are announced by BGP. */
 void config_validate_bgp(struct config_tree *t, const struct config *c);

@@ -4,7 +4,6 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "config/parser/argv.h"
-#include "config/schema/schema.h"
 #include "config/validate/validate.h"
 
 #include <stdio.h>

@@ -64,32 +64,25 @@ static void validate_announcements(struct config_tree *t, const struct config_re
 }
 
 /* An address's rules are removed by their table, which would also remove those of another address. */
-static void validate_table_of_rules(struct config_tree *t, const struct config *c,
-                                    const struct config_group *g, const struct config_resource *r)
+static void reject_shared_rule_table(struct config_tree *t, const struct config_group *og,
+                                     const struct config_resource *o, const struct config_group *g,
+                                     const struct config_resource *r)
 {
-        for (const struct config_group *og = c->group; og <= g; og++)
-                for (const struct config_resource *o = og->resource;
-                     o < og->resource + og->resource_count && o != r; o++)
-                        if (config_as_address(o)->rule_count > 0 && o->address.table == r->address.table &&
-                            o->address.ip.family == r->address.ip.family && config_groups_share_node(g, og))
-                                config_error(t, r->place,
-                                             "address %s: address %s also has rules for table %d; move the "
-                                             "rules to one of the two addresses, or use two tables",
-                                             r->name, o->name, r->address.table);
+        if (o->address.rule_count > 0 && o->address.table == r->address.table &&
+            o->address.ip.family == r->address.ip.family && config_groups_share_node(g, og))
+                config_error(t, r->place,
+                             "address %s: address %s also has rules for table %d; move the "
+                             "rules to one of the two addresses, or use two tables",
+                             r->name, o->name, r->address.table);
 }
 
-void config_validate_vip_link_layer(struct config_tree *t, const struct config *c)
+void config_validate_vip_link_layer(struct config_tree *t, const struct config *c,
+                                    const struct config_group *g, const struct config_resource *r)
 {
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t i = 0; i < c->group[g].resource_count; i++) {
-                        const struct config_resource *r = &c->group[g].resource[i];
-                        if (r->kind != RESOURCE_ADDRESS)
-                                continue;
-                        validate_broadcast(t, c, r);
-                        validate_announcements(t, r);
-                        if (r->address.rule_count > 0 && r->address.table)
-                                validate_table_of_rules(t, c, &c->group[g], r);
-                }
+        validate_broadcast(t, c, r);
+        validate_announcements(t, r);
+        if (r->address.rule_count > 0 && r->address.table)
+                config_validate_against_earlier(t, c, g, r, reject_shared_rule_table);
 }
 
 /* --- BGP --- */

@@ -1,7 +1,7 @@
 /* Validates each file system, its group, and its conflicts with other file systems. Called by
  * config_validate(). */
+#include "base/cleanup.h"
 #include "base/parse.h"
-
 #include "base/path.h"
 #include "base/text.h"
 #include "config/cluster_settings.h"
@@ -17,15 +17,13 @@
 /* Collects the mount points and data directories of all resources, and reports those that a mount would hide.
  * Called by config_validate_filesystems(). */
 
-#define PATH_TEXT_SIZE RESOURCE_PATH_SIZE
-
 /* A directory that a resource mounts or keeps data in. */
 struct resource_path {
         size_t group, index;
         const struct config_resource *resource;
         bool is_mount_point; /* A mount point; otherwise data on the node's own disk. */
         bool all_nodes;      /* In use on every node of the group, not only on the active one. */
-        char text[PATH_TEXT_SIZE];
+        char text[RESOURCE_PATH_SIZE];
 };
 
 struct resource_path_list {
@@ -37,7 +35,7 @@ struct resource_path_list {
 
 /* Copies `path` to `text`, removing repeated and trailing slashes and resolving "." and "..". Symbolic links
  * are not resolved, because they are known only at run time. */
-static void normalize_path(const char *path, char text[static PATH_TEXT_SIZE])
+static void normalize_path(const char *path, char text[static RESOURCE_PATH_SIZE])
 {
         size_t used = 0;
 
@@ -48,7 +46,7 @@ static void normalize_path(const char *path, char text[static PATH_TEXT_SIZE])
                         used = used ? (size_t)(strrchr(text, '/') - text) : 0;
                         text[used] = '\0';
                 } else if (n != 1 || at[0] != '.') {
-                        used += text_format(text + used, PATH_TEXT_SIZE - used, "/%.*s", (int)n, at);
+                        used += text_format(text + used, RESOURCE_PATH_SIZE - used, "/%.*s", (int)n, at);
                 }
                 at += n;
         }
@@ -71,7 +69,7 @@ static void collect_resource_paths(struct resource_path_list *all, const struct 
         const struct config_resource *r = &c->group[group].resource[index];
         const struct resource_path mount = {group, index, r, true, c->group[group].everywhere, ""};
         const struct resource_path data = {group, index, r, false, true, ""};
-        char text[PATH_TEXT_SIZE];
+        char text[RESOURCE_PATH_SIZE];
 
         if (config_mount_point(r, text))
                 add_path(all, mount, text);
@@ -199,7 +197,7 @@ static bool old_releases_reject_conflict(const struct resource_path *outer, cons
 /* Finds mount points that would hide the directories of other resources on the same node. */
 static void config_validate_mount_points(struct config_tree *t, const struct config *c)
 {
-        struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
+        auto_free struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
         struct resource_path_list all = {0};
 
         config_to_cluster_settings(c, s);
@@ -218,7 +216,6 @@ static void config_validate_mount_points(struct config_tree *t, const struct con
                                 validate_paths_across_groups(t, c, s, outer, inner);
                 }
         free(all.path);
-        free(s);
 }
 
 /* --- File systems --- */
@@ -321,14 +318,12 @@ static void validate_filesystem_settings(struct config_tree *t, const struct con
                 config_error(t, r->place,
                              "filesystem %s: both 'key' and 'key-command' are set; remove one of them",
                              r->name);
-        for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
-                if (strcmp(r->filesystem.fstype, shared[i]) == 0)
-                        config_error(
-                                t, r->place,
-                                "filesystem %s: type %s is not supported, because a filesystem section is only "
-                                "for disk file systems that one node mounts at a time; mount the file system "
-                                "through /etc/fstab, or use ocf NAME { agent = heartbeat:Filesystem }",
-                                r->name, r->filesystem.fstype);
+        if (text_index(r->filesystem.fstype, shared, ARRAY_SIZE(shared)) >= 0)
+                config_error(t, r->place,
+                             "filesystem %s: type %s is not supported, because a filesystem section is only "
+                             "for disk file systems that one node mounts at a time; mount the file system "
+                             "through /etc/fstab, or use ocf NAME { agent = heartbeat:Filesystem }",
+                             r->name, r->filesystem.fstype);
         for (size_t i = 0; i < ARRAY_SIZE(wrong); i++)
                 if (text_list_contains(r->filesystem.mount_options, wrong[i][0]))
                         config_error(t, r->place,
@@ -376,18 +371,6 @@ static void report_device_conflict(struct config_tree *t, const struct config_gr
                         r->name, o->name, og->name);
 }
 
-static void validate_device_conflicts(struct config_tree *t, const struct config *c, size_t group,
-                                      size_t resource)
-{
-        const struct config_resource *r = &c->group[group].resource[resource];
-
-        for (size_t g = 0; g <= group; g++)
-                for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)
-                        if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM)
-                                report_device_conflict(t, &c->group[g], &c->group[g].resource[i],
-                                                       &c->group[group], r);
-}
-
 void config_validate_filesystems(struct config_tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++) {
@@ -397,7 +380,8 @@ void config_validate_filesystems(struct config_tree *t, const struct config *c)
                 for (size_t i = 0; first && i < c->group[g].resource_count; i++)
                         if (c->group[g].resource[i].kind == RESOURCE_FILESYSTEM) {
                                 validate_filesystem_settings(t, &c->group[g].resource[i]);
-                                validate_device_conflicts(t, c, g, i);
+                                config_validate_against_earlier(t, c, &c->group[g], &c->group[g].resource[i],
+                                                                report_device_conflict);
                         }
         }
         config_validate_mount_points(t, c);

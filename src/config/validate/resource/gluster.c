@@ -7,6 +7,31 @@
 /* With two replicas, no majority can decide which one is correct after a partition. */
 #define REQUIRED_REPLICAS 3
 
+static void reject_shared_path(struct config_tree *t, const struct config_resource *o,
+                               const struct config_resource *r, const char *word, const char *other_value,
+                               const char *own)
+{
+        if (own[0] && strcmp(own, other_value) == 0)
+                config_error(t, r->place,
+                             "gluster %s: %s %s is already used by gluster %s; choose a different directory",
+                             r->name, word, own, o->name);
+}
+
+/* Reports conflicts of `r` with the earlier resource `o`. A node belongs to only one storage pool, in which
+ * volume names must be unique. */
+static void report_volume_conflict(struct config_tree *t, const struct config_group *og,
+                                   const struct config_resource *o, const struct config_group *g,
+                                   const struct config_resource *r)
+{
+        if (og != g && strcmp(o->name, r->name) == 0)
+                config_error(t, r->place, "gluster %s is already defined in group %s; rename one of them",
+                             r->name, og->name);
+        if (!config_groups_share_node(og, g))
+                return;
+        reject_shared_path(t, o, r, "mount", o->gluster.mount_point, r->gluster.mount_point);
+        reject_shared_path(t, o, r, "brick", o->gluster.brick, r->gluster.brick);
+}
+
 static void validate_volume(struct config_tree *t, const struct config *c, const struct config_group *g,
                             const struct config_resource *r)
 {
@@ -39,46 +64,10 @@ static void validate_volume(struct config_tree *t, const struct config *c, const
                                 "gluster %s: the first address of node %s must be IPv4, because the other GlusterFS servers connect to it over IPv4; list an IPv4 address first in the node's 'address' setting",
                                 r->name, c->node[g->node[i]].name);
         }
-}
-
-static void reject_shared_path(struct config_tree *t, const struct config_resource *o,
-                               const struct config_resource *r, const char *word, const char *other_value,
-                               const char *own)
-{
-        if (own[0] && strcmp(own, other_value) == 0)
-                config_error(t, r->place,
-                             "gluster %s: %s %s is already used by gluster %s; choose a different directory",
-                             r->name, word, own, o->name);
-}
-
-/* Reports conflicts of `r` with the earlier resource `o`. A node belongs to only one storage pool, in which
- * volume names must be unique. */
-static void report_volume_conflict(struct config_tree *t, const struct config_group *og,
-                                   const struct config_resource *o, const struct config_group *g,
-                                   const struct config_resource *r)
-{
-        if (og != g && strcmp(o->name, r->name) == 0)
-                config_error(t, r->place, "gluster %s is already defined in group %s; rename one of them",
-                             r->name, og->name);
-        if (!config_groups_share_node(og, g))
-                return;
-        reject_shared_path(t, o, r, "mount", o->gluster.mount_point, r->gluster.mount_point);
-        reject_shared_path(t, o, r, "brick", o->gluster.brick, r->gluster.brick);
+        config_validate_against_earlier(t, c, g, r, report_volume_conflict);
 }
 
 void config_validate_gluster(struct config_tree *t, const struct config *c)
 {
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t i = 0; i < c->group[g].resource_count; i++) {
-                        const struct config_resource *r = &c->group[g].resource[i];
-                        if (r->kind != RESOURCE_GLUSTER)
-                                continue;
-                        validate_volume(t, c, &c->group[g], r);
-                        for (size_t og = 0; og <= g; og++)
-                                for (size_t o = 0; o < (og == g ? i : c->group[og].resource_count); o++)
-                                        if (c->group[og].resource[o].kind == RESOURCE_GLUSTER)
-                                                report_volume_conflict(t, &c->group[og],
-                                                                       &c->group[og].resource[o],
-                                                                       &c->group[g], r);
-                }
+        config_validate_each(t, c, RESOURCE_GLUSTER, validate_volume);
 }

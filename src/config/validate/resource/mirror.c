@@ -61,6 +61,36 @@ static void check_exclude_patterns(struct config_tree *t, const struct config_re
         }
 }
 
+/* Reports an overlap of `r` with the earlier mirror `o`. */
+static void reject_overlapping_mirrors(struct config_tree *t, const struct config_group *og,
+                                       const struct config_resource *o, const struct config_group *g,
+                                       const struct config_resource *r)
+{
+        char place[LOCATION_TEXT_SIZE];
+
+        if (!config_groups_share_node(og, g) ||
+            (!path_is_within(o->name, r->name) && !path_is_within(r->name, o->name)))
+                return;
+        config_format_location(t, r->place.file, o->place, place);
+        config_error(t, r->place,
+                     "mirror %s overlaps a mirror of group %s (%s, defined on %s); mirrors cannot be nested, "
+                     "so remove one of the two",
+                     r->name, og->name, o->name, place);
+}
+
+/* Rejects a mirror on one of the group's own file systems, which is mounted only on the owner. */
+static void reject_mirror_on_shared_disk(struct config_tree *t, const struct config_group *g,
+                                         const struct config_resource *r)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_FILESYSTEM &&
+                    path_is_within(r->name, g->resource[i].name))
+                        config_error(t, r->place,
+                                     "mirror %s is on filesystem %s, which is mounted on only one node at a "
+                                     "time; use a directory on each node's local disk",
+                                     r->name, g->resource[i].name);
+}
+
 static void validate_mirror(struct config_tree *t, const struct config *c, const struct config_group *g,
                             const struct config_resource *r)
 {
@@ -99,53 +129,12 @@ static void validate_mirror(struct config_tree *t, const struct config *c, const
                                      "mirror %s: replication requires an IP network, but node %s has only "
                                      "serial links; add an address to the node",
                                      r->name, c->node[g->node[i]].name);
-}
-
-/* Reports an overlap of `r` with the earlier mirror `o`. */
-static void reject_overlapping_mirrors(struct config_tree *t, const struct config_group *og,
-                                       const struct config_resource *o, const struct config_group *g,
-                                       const struct config_resource *r)
-{
-        char place[LOCATION_TEXT_SIZE];
-
-        if (!config_groups_share_node(og, g) ||
-            (!path_is_within(o->name, r->name) && !path_is_within(r->name, o->name)))
-                return;
-        config_format_location(t, r->place.file, o->place, place);
-        config_error(t, r->place,
-                     "mirror %s overlaps a mirror of group %s (%s, defined on %s); mirrors cannot be nested, "
-                     "so remove one of the two",
-                     r->name, og->name, o->name, place);
-}
-
-/* Rejects a mirror on one of the group's own file systems, which is mounted only on the owner. */
-static void reject_mirror_on_shared_disk(struct config_tree *t, const struct config_group *g,
-                                         const struct config_resource *r)
-{
-        for (size_t i = 0; i < g->resource_count; i++)
-                if (g->resource[i].kind == RESOURCE_FILESYSTEM &&
-                    path_is_within(r->name, g->resource[i].name))
-                        config_error(t, r->place,
-                                     "mirror %s is on filesystem %s, which is mounted on only one node at a "
-                                     "time; use a directory on each node's local disk",
-                                     r->name, g->resource[i].name);
+        reject_mirror_on_shared_disk(t, g, r);
+        check_exclude_patterns(t, r);
+        config_validate_against_earlier(t, c, g, r, reject_overlapping_mirrors);
 }
 
 void config_validate_mirrors(struct config_tree *t, const struct config *c)
 {
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t i = 0; i < c->group[g].resource_count; i++) {
-                        const struct config_resource *r = &c->group[g].resource[i];
-                        if (r->kind != RESOURCE_MIRROR)
-                                continue;
-                        validate_mirror(t, c, &c->group[g], r);
-                        reject_mirror_on_shared_disk(t, &c->group[g], r);
-                        check_exclude_patterns(t, r);
-                        for (size_t og = 0; og <= g; og++)
-                                for (size_t o = 0; o < (og == g ? i : c->group[og].resource_count); o++)
-                                        if (c->group[og].resource[o].kind == RESOURCE_MIRROR)
-                                                reject_overlapping_mirrors(t, &c->group[og],
-                                                                           &c->group[og].resource[o],
-                                                                           &c->group[g], r);
-                }
+        config_validate_each(t, c, RESOURCE_MIRROR, validate_mirror);
 }
