@@ -7,7 +7,6 @@
 #include "cluster/timing/delay_stats.h"
 #include "config/build/build.h"
 #include "config/output/digest.h"
-#include "config/output/print_internal.h"
 #include "config/parser/argv.h"
 #include "config/parser/parser.h"
 #include "config/resource_type.h"
@@ -167,12 +166,21 @@ span config_min_failure_timeout(const struct config *c)
         return tuning_shortest_timeout(holds, cheap, TUNING_TIMEOUT_MAX, true);
 }
 
+/* Searches an array of `count` structs of `size` bytes, each of which begins with a name. Returns the index
+ * of the struct whose name equals the first `n` characters of `text`, or -1. */
+static int find_index_by_name(const void *names, size_t count, size_t size, const char *text, size_t n)
+{
+        for (size_t i = 0; i < count; i++) {
+                const char *name = (const char *)names + i * size;
+                if (strncmp(name, text, n) == 0 && name[n] == '\0')
+                        return (int)i;
+        }
+        return -1;
+}
+
 int config_find_node(const struct config *c, const char *name)
 {
-        for (size_t i = 0; i < c->node_count; i++)
-                if (strcmp(c->node[i].name, name) == 0)
-                        return (int)i;
-        return -1;
+        return find_index_by_name(c->node, c->node_count, sizeof(*c->node), name, strlen(name));
 }
 
 bool config_hostname_matches(const char *name, const char *host)
@@ -203,30 +211,12 @@ int config_find_node_by_hostname(const struct config *c, const char *host)
 
 int config_find_group(const struct config *c, const char *name)
 {
-        for (size_t i = 0; i < c->group_count; i++)
-                if (strcmp(c->group[i].name, name) == 0)
-                        return (int)i;
-        return -1;
+        return find_index_by_name(c->group, c->group_count, sizeof(*c->group), name, strlen(name));
 }
 
 int config_find_watch(const struct config *c, const char *name)
 {
-        for (size_t i = 0; i < c->watch_count; i++)
-                if (strcmp(c->watch[i].name, name) == 0)
-                        return (int)i;
-        return -1;
-}
-
-/* Searches an array of `count` structs of `size` bytes, each of which begins with a name. Returns the index
- * of the struct whose name equals the first `n` characters of `text`, or -1. */
-static int find_index_by_name(const void *names, size_t count, size_t size, const char *text, size_t n)
-{
-        for (size_t i = 0; i < count; i++) {
-                const char *name = (const char *)names + i * size;
-                if (strncmp(name, text, n) == 0 && name[n] == '\0')
-                        return (int)i;
-        }
-        return -1;
+        return find_index_by_name(c->watch, c->watch_count, sizeof(*c->watch), name, strlen(name));
 }
 
 int config_find_watch_target(const struct config *c, const char *text, int *ret_watch, int *ret_service,

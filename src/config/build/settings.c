@@ -1,5 +1,6 @@
 /* Stores the settings and the name of one section, and reports unknown keywords. Used by the other build
  * files. */
+#include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/build/build_internal.h"
@@ -11,7 +12,6 @@
 
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define REASON_SIZE 256
@@ -29,10 +29,9 @@ static void store_value(struct config_tree *t, const struct config_setting *sett
         /* If the value contains a look-alike character, such as a typographic quote, say so in the error.
          * Otherwise the rejected value could look identical to the spelling that the error recommends. */
         bool misleads = unicode_has_confusable(v->text, trap) && !strstr(why, trap);
-        char *open = secret_mask_raw_value(setting,
-                                           v->text); /* Mask secrets, because the message may be logged. */
-        bool whole = text_copy(shown, sizeof(shown), open);
-        free(open);
+        /* Mask secrets, because the message may be logged. */
+        auto_free char *masked = secret_mask_raw_value(setting, v->text);
+        bool whole = text_copy(shown, sizeof(shown), masked);
         config_error(t, (struct config_location){e->place.file, v->line}, "%s: '%s%s' %s%s%s", setting->name,
                      shown, whole ? "" : "...", why, misleads ? "; note that " : "", misleads ? trap : "");
 }

@@ -181,12 +181,6 @@ static int diff_group(const struct config *a, const struct config_group *x, cons
                            &(struct check_list){y->check, y->check_count}, who, to);
 }
 
-bool config_group_equal(const struct config *a, const struct config_group *x, const struct config *b,
-                        const struct config_group *y)
-{
-        return diff_group(a, x, b, y, NULL) == 0;
-}
-
 /* Searches an array of structs whose first member is a name. Returns NULL if there is no match. */
 static const void *find_by_name(const void *list, size_t count, size_t size, const char *name)
 {
@@ -329,11 +323,10 @@ static int diff_fence_devices(const struct config *a, const struct config *b, FI
 
 static int diff_web(const struct config *a, const struct config *b, FILE *to)
 {
-        if (a->web.present && b->web.present)
-                return diff_settings("web", NULL, TARGET(&a->web, a), TARGET(&b->web, b), "web", to);
         if (a->web.present != b->web.present)
-                fprintf(to, "web: %s\n", b->web.present ? "added" : "removed");
-        return a->web.present != b->web.present;
+                return report_change(to, "web: %s\n", b->web.present ? "added" : "removed");
+        return a->web.present ? diff_settings("web", NULL, TARGET(&a->web, a), TARGET(&b->web, b), "web", to)
+                              : 0;
 }
 
 static bool has_same_timing(const struct config *a, const struct config *b)
@@ -346,10 +339,8 @@ int config_diff(const struct config *old, const struct config *fresh, FILE *to)
 {
         int count = diff_settings("cluster", NULL, TARGET(old, old), TARGET(fresh, fresh), "cluster", to);
 
-        if (old->timing_unset != fresh->timing_unset &&
-            /* Do not print this message if the timing values differ too, because diff_settings() has then
-             * printed them. */
-            has_same_timing(old, fresh))
+        /* If the timing values differ too, diff_settings() has printed them. */
+        if (old->timing_unset != fresh->timing_unset && has_same_timing(old, fresh))
                 count += report_change(to, "cluster: heartbeat and dead are %s\n",
                                        fresh->timing_unset ? "no longer set explicitly"
                                                            : "now set explicitly");

@@ -7,8 +7,6 @@
 #include <stdio.h>
 
 bool config_resource_equal(const struct config_resource *a, const struct config_resource *b);
-bool config_group_equal(const struct config *a, const struct config_group *x, const struct config *b,
-                        const struct config_group *y);
 
 /* Writes one line for each difference, such as "group web: failback auto -> manual". Returns the number of
  * differences. */

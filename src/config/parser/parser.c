@@ -2,10 +2,9 @@
  * include("FILE"). */
 #include "config/parser/parser.h"
 
+#include "base/cleanup.h"
 #include "base/parse.h"
 #include "config/output/secret.h"
-
-#include "base/cleanup.h"
 #include "config/parser/scanner.h"
 #include "config/parser/source_file.h"
 #include "config/schema/schema.h"
@@ -309,8 +308,8 @@ static void parse_entry(struct config_parser *parser, struct config_entry *paren
         if (!is_include && (parser->token == TOKEN_APPEND || is_punctuation(parser, '='))) {
                 parse_values(parser, parent, word, line);
         } else if (is_include && parent == parser->tree->root && is_punctuation(parser, '(')) {
-                next_token(
-                        parser); /* config_scan_text() has verified that a quoted file name and a ')' follow. */
+                /* config_scan_text() has verified that a quoted file name and a ')' follow. */
+                next_token(parser);
                 parse_include(parser->tree, parser->file, line, parser->token_text);
                 next_token(parser);
         } else {

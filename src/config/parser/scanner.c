@@ -2,9 +2,8 @@
  * parser.c. */
 #include "config/parser/scanner.h"
 
-#include "config/output/secret.h"
-
 #include "base/parse.h"
+#include "config/output/secret.h"
 #include "config/parser/unicode.h"
 #include "config/strict.h"
 

@@ -9,7 +9,6 @@
 
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define PARAMETERS_MAX 256 /* The OCF agent with the most parameters has about fifty. */

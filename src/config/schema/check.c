@@ -20,14 +20,18 @@ static const char *const sip_transports[] = {"udp", "tcp", NULL};
 static const char *const sql_tls_modes[] = {"none", "starttls", NULL};
 
 /* clang-format off */
-/* The settings that FTP and the mail protocols share. */
-#define LOGIN_SETTINGS(section, default_port) \
+/* The first settings of every protocol with a login. */
+#define ACCOUNT_SETTINGS(section, default_port) \
         CHECK_ADDRESS_SETTING(section, "host to connect to"), \
         CHECK_PORT_SETTING(section, default_port, "port to connect to"), \
         {section, "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128, \
          .default_value = "", .help = "user name for the login"}, \
         {section, "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128, \
-         .default_value = "", .help = "password for the login"}, \
+         .default_value = "", .help = "password for the login"}
+
+/* The settings that FTP and the mail protocols share. */
+#define LOGIN_SETTINGS(section, default_port) \
+        ACCOUNT_SETTINGS(section, default_port), \
         {section, "tls", &value_type_choice, .choices = login_tls_modes, .offset = CHECK_OFFSET(login.tls), \
          .default_value = "none", .help = "whether and how TLS is used"}, \
         {section, "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254, \
@@ -286,12 +290,7 @@ const struct config_setting check_settings_imap[] = {LOGIN_SETTINGS("check imap"
 const struct config_setting check_settings_pop3[] = {LOGIN_SETTINGS("check pop3", "110"), {0}};
 
 const struct config_setting check_settings_ldap[] = {
-        CHECK_ADDRESS_SETTING("check ldap", "host to connect to"),
-        CHECK_PORT_SETTING("check ldap", "389", "port to connect to"),
-        {"check ldap", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
-         .default_value = "", .help = "user name for the login"},
-        {"check ldap", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
+        ACCOUNT_SETTINGS("check ldap", "389"),
         {"check ldap", "tls", &value_type_choice, .choices = login_tls_modes,
          .offset = CHECK_OFFSET(login.tls), .default_value = "none", .help = "whether and how TLS is used"},
         {"check ldap", "server-name", &value_type_string, .offset = CHECK_OFFSET(login.name), .max = 254,
@@ -307,12 +306,7 @@ const struct config_setting check_settings_ldap[] = {
 };
 
 const struct config_setting check_settings_redis[] = {
-        CHECK_ADDRESS_SETTING("check redis", "host to connect to"),
-        CHECK_PORT_SETTING("check redis", "6379", "port to connect to"),
-        {"check redis", "user", &value_type_line, .offset = CHECK_OFFSET(login.user), .max = 128,
-         .default_value = "", .help = "user name for the login"},
-        {"check redis", "password", &value_type_line, .offset = CHECK_OFFSET(login.password), .max = 128,
-         .default_value = "", .help = "password for the login"},
+        ACCOUNT_SETTINGS("check redis", "6379"),
         {"check redis", "tls", &value_type_choice, .choices = redis_tls_modes,
          .offset = CHECK_OFFSET(login.tls), .default_value = "none", .help = "whether and how TLS is used",
          .original_default = ""},

@@ -10,7 +10,6 @@
 #include "config/resource_type.h"
 
 #include <assert.h>
-#include <limits.h>
 #include <stddef.h>
 #include <string.h>
 

@@ -498,16 +498,12 @@ static int parse_host_ip(const char *text, struct ip *ret_ip, char *why, size_t 
         struct ip ip;
         uint8_t bits;
 
-        if (ip_parse(text, &ip) < 0) {
-                if (ip_parse_prefix(text, &ip, &bits) == 0)
-                        snprintf(why, size, "must be a single address; remove the /%u", bits);
-                else
-                        snprintf(why, size,
-                                 "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
-                return -EINVAL;
-        }
-        *ret_ip = ip;
-        return 0;
+        if (ip_parse(text, ret_ip) == 0)
+                return 0;
+        if (ip_parse_prefix(text, &ip, &bits) == 0)
+                return value_reject(why, size, "must be a single address; remove the /%u", bits);
+        return value_reject(why, size,
+                            "is not a valid IP address; write, for example, 10.0.0.1 or 2001:db8::1");
 }
 
 static int parse_ip(const struct config_setting *setting, const struct setting_target *to, const char *text,
@@ -575,9 +571,8 @@ void value_format_command(const struct config_setting *setting, const struct set
         char **argv = *SETTING_FIELD(char **, setting, from);
         auto_free char *text = argv ? argv_join(argv) : NULL;
 
-        if (!text)
-                return;
-        value_strings_add(to, "%s", text);
+        if (text)
+                value_strings_add(to, "%s", text);
 }
 
 const struct value_type value_type_command = {"a command", parse_command, value_format_command,

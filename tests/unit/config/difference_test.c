@@ -365,9 +365,9 @@ static void changed_groups_and_resources_are_detected(void **state)
                                                    "service s { warm = yes }\n" CHECK "}" ALERT);
         const struct config_group *g = &old->group[0];
 
-        assert_true(config_group_equal(old, g, same, &same->group[0]));
-        assert_false(config_group_equal(old, g, other, &other->group[0]));
-        assert_false(config_group_equal(old, g, warm, &warm->group[0]));
+        assert_int_equal(config_diff(old, same, NULL), 0);
+        assert_int_not_equal(config_diff(old, other, NULL), 0);
+        assert_int_not_equal(config_diff(old, warm, NULL), 0);
         assert_true(config_resource_equal(&g->resource[0], &warm->group[0].resource[0]));
         assert_false(config_resource_equal(&g->resource[1], &warm->group[0].resource[1]));
         assert_false(config_resource_equal(&g->resource[0], &g->resource[1]));
