@@ -227,6 +227,8 @@ const char *data_program_directory(void);
 /* Sets the status text that operators see, which stays until it is replaced. The text is sanitized, so it may
  * include untrusted input. */
 void data_set_status(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Like data_set_status(), and returns false. */
+bool data_fail(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Like data_set_status(), and returns DATA_STEP_FAILED. */
 enum data_step_result data_fail_step(struct data_context *d, const char *format, ...)
         __attribute__((format(printf, 2, 3)));

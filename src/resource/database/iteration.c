@@ -49,6 +49,16 @@ void data_set_status(struct data_context *d, const char *format, ...)
         va_end(args);
 }
 
+bool data_fail(struct data_context *d, const char *format, ...)
+{
+        va_list args;
+
+        va_start(args, format);
+        format_sanitized(d->observed.text, format, args);
+        va_end(args);
+        return false;
+}
+
 enum data_step_result data_fail_step(struct data_context *d, const char *format, ...)
 {
         va_list args;

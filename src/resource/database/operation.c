@@ -143,15 +143,11 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         const char *why = find_refusal_reason(d, call, replay);
         bool unused;
 
-        if (is_disruptive_op_running() && !current_op.acted && call->operation != report.operation) {
-                data_set_status(d, "the operation '%s' is still running; wait until it has finished",
-                                data_operation_name(report.operation));
-                return false;
-        }
-        if (why != NULL) {
-                data_set_status(d, "%s", why);
-                return false;
-        }
+        if (is_disruptive_op_running() && !current_op.acted && call->operation != report.operation)
+                return data_fail(d, "the operation '%s' is still running; wait until it has finished",
+                                 data_operation_name(report.operation));
+        if (why != NULL)
+                return data_fail(d, "%s", why);
         switch (call->operation) {
         case DATA_OP_RESUME: return data_pause_end(d);
         case DATA_OP_CHECK_RESTART: return engine->check_restart(d, &report.lowers_limits);

@@ -7,10 +7,8 @@
 
 bool data_role_enter_epoch(struct data_context *d)
 {
-        if (data_file_error() != NULL && d->observed.role != DATA_ROLE_PRIMARY) {
-                data_set_status(d, "%s", data_file_error());
-                return false;
-        }
+        if (data_file_error() != NULL && d->observed.role != DATA_ROLE_PRIMARY)
+                return data_fail(d, "%s", data_file_error());
         int r = data_begin_primary_epoch(d);
         if (r != 0)
                 data_set_status(d, "cannot write %s or %s/%s: %s", d->settings.memory, d->settings.data,

@@ -86,7 +86,7 @@ static int engine_init(struct data_context *d)
         if (drbd == NULL)
                 abort();
         d->engine_state = drbd;
-        if (drbd_setup_init(d, &drbd->setup) != 0)
+        if (!drbd_setup_init(d, &drbd->setup))
                 return -1;
         drbd->needs_adjust = drbd->setup.config_changed;
         int r = drbd_handler_listen(&drbd->handler, drbd->setup.socket);
@@ -269,9 +269,8 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
                 drbd->failure_count += strcmp(name, "secondary") != 0;
                 drbd->failed_promotions += strcmp(name, "primary") == 0;
                 drbd->detached &= strcmp(name, "detach") != 0;
-                data_set_status(d, "%s%s failed: %s", strcmp(name, "mkfs") == 0 ? "" : "drbdadm ", name,
-                                last_output_line(&d->job));
-                return false;
+                return data_fail(d, "%s%s failed: %s", strcmp(name, "mkfs") == 0 ? "" : "drbdadm ", name,
+                                 last_output_line(&d->job));
         }
         drbd->failure_count = 0;
         if (strcmp(name, "primary") == 0)

@@ -155,10 +155,10 @@ struct drbd_setup {
         /* The resource file has changed, so the kernel may still use the old configuration. */
         bool config_changed;
 };
-/* Finds DRBD's programs and writes its configuration files. Returns 0, or -1 with the error in the status
+/* Finds DRBD's programs and writes its configuration files. Returns false with the error in the status
  * text. On entry, d->settings.data is the path of the DRBD device. The function replaces it with the
  * directory in which haven keeps the marker file that identifies the data. */
-int drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
+bool drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
 /* Size of the output buffer of drbd_run_program(). */
 #define DRBD_OUTPUT_SIZE 4096
 #define DRBD_PROC_PATH   "/proc/drbd"

@@ -20,20 +20,6 @@
 #define RESOURCE_FILE_DIR  "/etc/drbd.d"
 #define PROGRAM_TIMEOUT_MS 3000 /* Timeout for a short-lived program; allows for a busy machine. */
 
-static int report_error(struct data_context *d, const char *format, ...)
-        __attribute__((format(printf, 2, 3)));
-static int report_error(struct data_context *d, const char *format, ...)
-{
-        char text[DATA_TEXT_SIZE];
-        va_list args;
-
-        va_start(args, format);
-        vsnprintf(text, sizeof(text), format, args);
-        va_end(args);
-        data_set_status(d, "%s", text);
-        return -1;
-}
-
 int drbd_run_program(char *const argv[], char message[static DRBD_OUTPUT_SIZE])
 {
         return child_run_tool(argv, span_ms(PROGRAM_TIMEOUT_MS), message, DRBD_OUTPUT_SIZE);
@@ -77,40 +63,40 @@ static void find_peer(const struct data_context *d, struct drbd_setup *setup)
 
 /* Writes the resource file if its contents have changed. Refuses to overwrite a file that haven did not
  * write. */
-static int write_resource_file(struct data_context *d, struct drbd_setup *setup,
-                               const struct drbd_resource_file *file)
+static bool write_resource_file(struct data_context *d, struct drbd_setup *setup,
+                                const struct drbd_resource_file *file)
 {
         char text[DRBD_RESOURCE_FILE_MAX], there[DRBD_RESOURCE_FILE_MAX], path[DATA_PATH_SIZE];
         size_t n = drbd_resource_file_format(&d->settings, file, text);
 
         if (n == 0)
-                return report_error(
+                return data_fail(
                         d,
                         "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow; use paths without special characters",
                         d->settings.disk, file->program, file->socket);
         text_format(path, sizeof(path), RESOURCE_FILE_DIR "/%s.res", d->settings.resource);
         ssize_t had = file_read(path, there, sizeof(there));
         if (had == (ssize_t)n && memcmp(text, there, n) == 0)
-                return 0;
+                return true;
         if (had != -ENOENT &&
             (had < (ssize_t)strlen(DRBD_RESOURCE_FILE_HEADER) ||
              memcmp(there, DRBD_RESOURCE_FILE_HEADER, strlen(DRBD_RESOURCE_FILE_HEADER)) != 0))
-                return report_error(
+                return data_fail(
                         d,
                         "cannot write the DRBD configuration: %s already exists and was not written by haven. Move that file out of " RESOURCE_FILE_DIR
                         ", so that haven can write its own file",
                         path);
         int r = file_replace(path, text, n, 0600);
         if (r != 0)
-                return report_error(d, "cannot write %s: %s", path, data_error_text(-r));
+                return data_fail(d, "cannot write %s: %s", path, data_error_text(-r));
         setup->config_changed = had != -ENOENT;
-        return 0;
+        return true;
 }
 
 /* Writes a private drbd.conf for the commands that haven runs and for the handlers that the kernel runs
  * later. With the system-wide file, DRBD's programs might first contact a server on the internet
  * (usage-count). */
-static int write_drbd_conf(struct data_context *d, struct drbd_setup *setup)
+static bool write_drbd_conf(struct data_context *d, struct drbd_setup *setup)
 {
         char text[DATA_PATH_SIZE];
 
@@ -119,7 +105,7 @@ static int write_drbd_conf(struct data_context *d, struct drbd_setup *setup)
                                "global { usage-count no; }\ninclude \"" RESOURCE_FILE_DIR "/%s.res\";\n",
                                d->settings.resource);
         int r = file_replace(setup->config, text, n, 0600);
-        return r == 0 ? 0 : report_error(d, "cannot write %s: %s", setup->config, data_error_text(-r));
+        return r == 0 || data_fail(d, "cannot write %s: %s", setup->config, data_error_text(-r));
 }
 
 /* Length in bytes of DRBD's shared secret. DRBD gets a value derived from haven's replication secret, never
@@ -135,14 +121,14 @@ static void derive_secret(const struct data_settings *s, char text[static 2 * SE
         sodium_bin2hex(text, 2 * SECRET_SIZE + 1, secret, sizeof(secret));
 }
 
-static int write_config_files(struct data_context *d, struct drbd_setup *setup)
+static bool write_config_files(struct data_context *d, struct drbd_setup *setup)
 {
         char secret[2 * SECRET_SIZE + 1];
         struct utsname host;
         char program[DATA_PATH_SIZE + 16];
 
         if (uname(&host) == -1)
-                return report_error(d, "cannot generate the DRBD configuration: cannot read the host name");
+                return data_fail(d, "cannot generate the DRBD configuration: cannot read the host name");
         snprintf(program, sizeof(program), "%s/haven-drbd", data_program_directory());
         derive_secret(&d->settings, secret);
         const struct drbd_resource_file file = {.version = detect_module_version(),
@@ -154,9 +140,9 @@ static int write_config_files(struct data_context *d, struct drbd_setup *setup)
                                                 .secret = secret};
         setup->version = file.version;
         if (file.version < 8)
-                return report_error(
-                        d, "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
-        return write_resource_file(d, setup, &file) != 0 || write_drbd_conf(d, setup) != 0 ? -1 : 0;
+                return data_fail(d,
+                                 "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
+        return write_resource_file(d, setup, &file) && write_drbd_conf(d, setup);
 }
 
 /* Keeps the device and disk of the existing resource file while that device is up, even if haven.conf
@@ -181,7 +167,7 @@ static void retain_active_device(struct data_context *d, struct drbd_setup *setu
         text_copy(d->settings.disk, sizeof(d->settings.disk), disk);
 }
 
-int drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
+bool drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
 {
         text_copy(setup->device, sizeof(setup->device), d->settings.data);
         retain_active_device(d, setup);
@@ -195,6 +181,6 @@ int drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
         find_peer(d, setup);
         if (!find_program(&d->settings, "drbdadm", setup->drbdadm) ||
             !find_program(&d->settings, "drbdsetup", setup->drbdsetup))
-                return report_error(d, "drbdadm or drbdsetup not found: install drbd-utils");
+                return data_fail(d, "drbdadm or drbdsetup not found: install drbd-utils");
         return write_config_files(d, setup);
 }

@@ -82,9 +82,9 @@ static enum data_step_result start_lvm_job(struct data_context *d, const char *n
 
         if (r == 0)
                 return DATA_STEP_PENDING;
-        data_set_status(d, "cannot create a snapshot of the data that only this node has: cannot run %s: %s",
-                        argv[0], data_error_text(-r));
-        return DATA_STEP_FAILED;
+        return data_fail_step(
+                d, "cannot create a snapshot of the data that only this node has: cannot run %s: %s", argv[0],
+                data_error_text(-r));
 }
 
 static enum data_step_result query_volume(struct data_context *d, char *lvm, const struct stat *at)
@@ -195,11 +195,8 @@ static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, s
         snprintf(size, sizeof(size), "%" PRIu64 "m", snapshot->size / MB + 1);
         snprintf(origin, sizeof(origin), "%s/%s", snapshot->volume.group, snapshot->volume.name);
         int r = record_snapshot_started(d, snapshot);
-        if (r != 0) {
-                data_set_status(d, "cannot write the state file %s: %s", d->settings.memory,
-                                data_error_text(-r));
-                return DATA_STEP_FAILED;
-        }
+        if (r != 0)
+                return data_fail_state_write(d, r);
         data_set_status(d, "creating snapshot %s/%s of the data that only this node has",
                         snapshot->volume.group, snapshot->name);
         return start_lvm_job(d, "lvcreate", argv);

@@ -143,10 +143,8 @@ bool mysqld_add_scratch_command(struct data_context *d, struct maria_cmdline *o,
         struct maria_file_options file;
         char why[DATA_TEXT_SIZE];
 
-        if (maria_options_read(&d->settings, &m->config, &file, why) != 0) {
-                data_set_status(d, "%s", why);
-                return false;
-        }
+        if (maria_options_read(&d->settings, &m->config, &file, why) != 0)
+                return data_fail(d, "%s", why);
         maria_cmdline_add(o, "%s", m->server_path);
         maria_cmdline_add(o, "--no-defaults");
         maria_cmdline_add(o, "--datadir=%s", directory);

@@ -75,10 +75,8 @@ bool mysqld_accept_restored_data(struct data_context *d)
         struct mysqld_engine *y = mysqld_get_engine(d);
         char why[DATA_TEXT_SIZE];
 
-        if (has_data_of_other_server(&d->settings, why) || !has_only_innodb_tables(&d->settings, why)) {
-                data_set_status(d, "%s", why);
-                return false;
-        }
+        if (has_data_of_other_server(&d->settings, why) || !has_only_innodb_tables(&d->settings, why))
+                return data_fail(d, "%s", why);
         y->executed_known = false;
         return true;
 }

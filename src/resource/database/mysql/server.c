@@ -104,8 +104,7 @@ static bool sync_last_binlog(struct data_context *d)
 
         if (r == 0 || r == -ENOENT)
                 return true;
-        data_set_status(d, "cannot write the binary log %s to disk: %s", path, data_error_text(-r));
-        return false;
+        return data_fail(d, "cannot write the binary log %s to disk: %s", path, data_error_text(-r));
 }
 
 bool mysqld_prepare_start(struct data_context *d, char **ret_environment)
@@ -127,10 +126,8 @@ bool mysqld_start_creation(struct data_context *d, const char *directory)
         const char *path = MARIA_PRIVATE_PATH(&d->settings, "create.sql");
         int r = file_replace(path, statements, strlen(statements), 0600);
 
-        if (r != 0) {
-                data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
-                return false;
-        }
+        if (r != 0)
+                return data_fail(d, "cannot write %s: %s", path, data_error_text(-r));
         o.argc = o.used = 0;
         if (!mysqld_add_scratch_command(d, &o, directory))
                 return false;

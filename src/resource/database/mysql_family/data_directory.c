@@ -154,10 +154,8 @@ bool maria_start_creation(struct data_context *d, const char *directory)
         char *argv[] = {program, file, data, "--skip-test-db", user, "--force", NULL};
         char tmpdir[MARIA_TMPDIR_SIZE];
 
-        if (!maria_find_program(&d->settings, names, program, why)) {
-                data_set_status(d, "%s", why);
-                return false;
-        }
+        if (!maria_find_program(&d->settings, names, program, why))
+                return data_fail(d, "%s", why);
         /* A trial stands for data that already exists, so the options need not permit its creation. */
         if (m->config.file[0] != '\0' && !d->is_trial)
                 text_format(file, sizeof(file), "--defaults-file=%s", m->config.file);

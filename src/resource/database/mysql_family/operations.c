@@ -63,16 +63,11 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
 
         *ret_lowers_limits = false;
         /* A restart would discard the full copy that is being received from the primary. */
-        if (maria_get_engine(d)->needs_clone) {
-                data_set_status(d, DATA_RESYNC_MESSAGE);
-                return false;
-        }
+        if (maria_get_engine(d)->needs_clone)
+                return data_fail(d, DATA_RESYNC_MESSAGE);
         if (!maria_may_start_program(d))
                 return false;
-        if (maria_validate_options(d, why))
-                return true;
-        data_set_status(d, "%s", why);
-        return false;
+        return maria_validate_options(d, why) || data_fail(d, "%s", why);
 }
 
 static bool rebuild_begin(struct data_context *d, bool accept_loss)
@@ -82,17 +77,13 @@ static bool rebuild_begin(struct data_context *d, bool accept_loss)
         enum maria_datadir_state is =
                 m->needs_clone ? MARIA_DATADIR_HAS_DATA : maria_classify_datadir(&d->settings, why);
 
-        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE) {
-                data_set_status(d, "%s", why);
-                return false;
-        }
-        if (m->config.external_data_option[0] != '\0') {
-                data_set_status(
+        if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE)
+                return data_fail(d, "%s", why);
+        if (m->config.external_data_option[0] != '\0')
+                return data_fail(
                         d,
                         "the %s option %s stores part of the data outside the data directory %s; move those files into the data directory, and remove that option",
                         maria_flavor.name, m->config.external_data_option, d->settings.data);
-                return false;
-        }
         m->recent_clones = 0;
         m->may_discard_old_data = accept_loss;
         rebuild_has_begun = m->needs_clone;
@@ -156,15 +147,13 @@ static bool is_restored_data_usable(struct data_context *d)
 
         text_format(path, sizeof(path), "%s/mysql", s->data);
         if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE)
-                data_set_status(d, "%s", why);
-        else if (is != MARIA_DATADIR_HAS_DATA)
-                data_set_status(d, "%s contains no database; restore the backup into it first", s->data);
-        else if (access(path, R_OK | W_OK | X_OK) == -1)
-                data_set_status(d, "cannot use %s: %s; the restored files must belong to user %s", path,
-                                strerror(errno), s->user);
-        else
-                return maria_flavor.accept_restored_data(d);
-        return false;
+                return data_fail(d, "%s", why);
+        if (is != MARIA_DATADIR_HAS_DATA)
+                return data_fail(d, "%s contains no database; restore the backup into it first", s->data);
+        if (access(path, R_OK | W_OK | X_OK) == -1)
+                return data_fail(d, "cannot use %s: %s; the restored files must belong to user %s", path,
+                                 strerror(errno), s->user);
+        return maria_flavor.accept_restored_data(d);
 }
 
 /* Prepares restored data to become the primary. A restored server may accept a replica's GTID position

@@ -69,10 +69,8 @@ static bool prepare_start(struct data_context *d, bool *ret_filtered)
         int r = maria_config_write_filtered(&d->settings, &m->config, m->options_path, why);
 
         *ret_filtered = r == 1;
-        if (r < 0) {
-                data_set_status(d, "cannot start the server: %s", why);
-                return false;
-        }
+        if (r < 0)
+                return data_fail(d, "cannot start the server: %s", why);
         maria_split_path(m->config.log_bin, directory, sizeof(directory));
         (void)mkdir(directory, 0700);
         maria_split_path(m->config.log_index, directory, sizeof(directory));

@@ -225,11 +225,9 @@ static bool is_restored_data_usable(struct data_context *d)
 {
         if (pg_report_unusable_data_dir(d))
                 return false;
-        if (!pg_has_data(d) || !data_file_exists(d, "global/pg_control") || !data_file_exists(d, "base")) {
-                data_set_status(d, "%s contains no complete database; restore the backup into it first",
-                                d->settings.data);
-                return false;
-        }
+        if (!pg_has_data(d) || !data_file_exists(d, "global/pg_control") || !data_file_exists(d, "base"))
+                return data_fail(d, "%s contains no complete database; restore the backup into it first",
+                                 d->settings.data);
         pg_find_installation(d);
         if (!pg_check_program_version(d))
                 return false;

@@ -184,28 +184,26 @@ bool pg_check_program_version(struct data_context *d)
         int data = pg_data_version(d);
 
         if (p->bin_dir[0] == '\0')
-                data_set_status(
+                return data_fail(
                         d,
                         "PostgreSQL %d is not installed on this node; install postgresql-%d, or set 'programs' in haven.conf to the directory of its executables",
                         p->version, p->version);
-        else if (p->version == 0)
-                data_set_status(
+        if (p->version == 0)
+                return data_fail(
                         d,
                         "'programs' is set to %s, which contains no working postgres executable; correct that setting in haven.conf",
                         p->bin_dir);
-        else if (data != 0 && data != p->version)
-                data_set_status(
+        if (data != 0 && data != p->version)
+                return data_fail(
                         d,
                         "the data directory requires PostgreSQL %d, but %s contains PostgreSQL %d; correct the setting 'programs' in haven.conf",
                         data, p->bin_dir, p->version);
-        else if (p->version < PG_VERSION_MIN)
-                data_set_status(
+        if (p->version < PG_VERSION_MIN)
+                return data_fail(
                         d,
                         "PostgreSQL %d is not supported; version %d or later is required; upgrade PostgreSQL",
                         p->version, PG_VERSION_MIN);
-        else
-                return true;
-        return false;
+        return true;
 }
 
 /* Returns the value of a line such as "Database system identifier: 7642011472967116994", or NULL if there is

@@ -116,26 +116,20 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
         char why[DATA_TEXT_SIZE];
 
         *ret_lowers_limits = false;
-        if (!pg_has_data(d)) {
-                data_set_status(
+        if (!pg_has_data(d))
+                return data_fail(
                         d, "this node has no data yet; wait until it has copied the data from the primary");
-                return false;
-        }
         /* A restart would discard the unfinished copy or rewind that resynchronizes this replica. */
-        if (pg->needs_clone || pg->diverged || pg->installing_copy) {
-                data_set_status(d, DATA_RESYNC_MESSAGE);
-                return false;
-        }
+        if (pg->needs_clone || pg->diverged || pg->installing_copy)
+                return data_fail(d, DATA_RESYNC_MESSAGE);
         pg_find_installation(d);
         if (!pg_check_program_version(d))
                 return false;
-        if (!pg_config_allows_start(d, why)) {
-                data_set_status(
+        if (!pg_config_allows_start(d, why))
+                return data_fail(
                         d,
                         "not restarting the server, because it would fail to start: %s; correct that error first",
                         why);
-                return false;
-        }
         *ret_lowers_limits = d->observed.role == DATA_ROLE_PRIMARY && config_lowers_max_settings(d);
         return true;
 }

@@ -144,25 +144,19 @@ static bool prepare_data_directory(struct data_context *d, bool *ret_spooled)
         uint32_t state;
         int r = pg_read_cluster_state(d, &state, &checkpoint);
 
-        if (r != 0) {
-                data_set_status(d, "cannot read %s/global/pg_control: %s", d->settings.data,
-                                data_error_text(-r));
-                return false;
-        }
+        if (r != 0)
+                return data_fail(d, "cannot read %s/global/pg_control: %s", d->settings.data,
+                                 data_error_text(-r));
         /* In a base backup, PG_MARKER_PROMOTED was inherited from the primary. Remove it, because it would
          * keep the server from fetching the WAL that it needs to start. */
         if (data_file_may_exist(PG_DATA_PATH(d, "backup_label")) && data_file_error() == NULL)
                 pg_remove_marker(d, PG_MARKER_PROMOTED);
         bool unmanaged = pg_has_run_unmanaged(d);
-        if (data_file_error() != NULL) {
-                data_set_status(d, "%s", data_file_error());
-                return false;
-        }
+        if (data_file_error() != NULL)
+                return data_fail(d, "%s", data_file_error());
         r = unmanaged ? pg_create_marker(d, PG_MARKER_RAN_UNMANAGED) : 0;
-        if (r != 0) {
-                data_set_status(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
-                return false;
-        }
+        if (r != 0)
+                return data_fail(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
         pg_history_reset_check_state(d);
         return pg_unlogged_stash(d, state, checkpoint) && pg_settings_write(d) &&
                pg_archive_spool_unarchived_wal(d, state, ret_spooled);
@@ -174,20 +168,18 @@ static bool read_and_check_server_config(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         if (access(pg->install.config, R_OK) == -1)
-                data_set_status(
+                return data_fail(
                         d, "cannot read the server's configuration file %s: %s%s", pg->install.config,
                         strerror(errno),
                         errno == ENOENT
                                 ? "; copy it from another node, or set 'config' in haven.conf to its path"
                                 : "");
-        else if (!pg_settings_read(d))
-                data_set_status(d, "PostgreSQL rejects the configuration in %s: %s", pg->install.config,
-                                pg->files.error);
-        else if (pg_config_prevents_start(d, why))
-                data_set_status(d, "cannot start the server: %s", why);
-        else
-                return true;
-        return false;
+        if (!pg_settings_read(d))
+                return data_fail(d, "PostgreSQL rejects the configuration in %s: %s", pg->install.config,
+                                 pg->files.error);
+        if (pg_config_prevents_start(d, why))
+                return data_fail(d, "cannot start the server: %s", why);
+        return true;
 }
 
 /* A standby refuses to start if the data was last used with wal_level = minimal, so this function raises the

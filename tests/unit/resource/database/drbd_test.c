@@ -311,6 +311,16 @@ void data_set_status(struct data_context *d, const char *format, ...)
 {
 }
 
+enum data_step_result data_fail_step(struct data_context *d, const char *format, ...)
+{
+        return DATA_STEP_FAILED;
+}
+
+enum data_step_result data_fail_state_write(struct data_context *d, int error)
+{
+        return DATA_STEP_FAILED;
+}
+
 void data_log_event(struct data_context *d, const char *format, ...)
 {
 }

@@ -103,6 +103,14 @@ uint64_t data_now_ms(void)
 void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
+bool data_fail(struct data_context *of, const char *format, ...)
+{
+        return false;
+}
+enum data_step_result data_fail_step(struct data_context *of, const char *format, ...)
+{
+        return DATA_STEP_FAILED;
+}
 void data_log_event(struct data_context *of, const char *format, ...)
 {
 }

@@ -64,6 +64,10 @@ static const char *local_slots[4], *primary_slots[4];
 void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
+bool data_fail(struct data_context *of, const char *format, ...)
+{
+        return false;
+}
 void data_log_event(struct data_context *of, const char *format, ...)
 {
 }

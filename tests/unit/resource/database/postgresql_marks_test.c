@@ -26,6 +26,10 @@ static struct data_context d = {
 void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
+bool data_fail(struct data_context *of, const char *format, ...)
+{
+        return false;
+}
 void data_log_event(struct data_context *of, const char *format, ...)
 {
 }

@@ -57,6 +57,10 @@ void pg_save_engine_state(struct data_context *of)
 void data_set_status(struct data_context *of, const char *format, ...)
 {
 }
+bool data_fail(struct data_context *of, const char *format, ...)
+{
+        return false;
+}
 bool pg_may_replicate(const struct data_context *of)
 {
         return false;

@@ -68,8 +68,7 @@ static bool find_transfer_tools(struct data_context *d, struct transfer_tools *h
         if (maria_find_program(&d->settings, stream, h->mbstream, why) &&
             maria_find_program(&d->settings, backup, h->mariabackup, why))
                 return true;
-        data_set_status(d, "%s (on Debian: mariadb-backup)", why);
-        return false;
+        return data_fail(d, "%s (on Debian: mariadb-backup)", why);
 }
 
 static enum data_step_result start_clone_receiver(struct data_context *d)
@@ -189,8 +188,8 @@ static enum data_step_result resolve_clone_position(struct data_context *d)
                     gtid_set_format(&m->clone_end.position, position, sizeof(position)));
         int r = file_replace(path, text, strlen(text), 0600);
         if (r != 0)
-                data_set_status(d, "cannot write %s: %s", path, data_error_text(-r));
-        return r == 0 ? DATA_STEP_DONE : DATA_STEP_FAILED;
+                return data_fail_step(d, "cannot write %s: %s", path, data_error_text(-r));
+        return DATA_STEP_DONE;
 }
 
 /* Returns the change time of the mariabackup executable, which shows when it was installed. */
@@ -354,12 +353,10 @@ bool maria_accept_restored_data(struct data_context *d)
                 char text[1024] = "";
 
                 if (file_read(PATH_FORMAT("%s/%s", d->settings.data, files[i]), text, sizeof(text) - 1) > 0 &&
-                    strstr(text, "full-backuped") != NULL) {
-                        data_set_status(
+                    strstr(text, "full-backuped") != NULL)
+                        return data_fail(
                                 d, "the backup in %s is not prepared; run 'mariadb-backup --prepare' on it",
                                 d->settings.data);
-                        return false;
-                }
         }
         maria_upgrade_record_backup_release(&d->settings);
         return true;

@@ -148,10 +148,9 @@ enum data_step_result maria_history_verify_for_promotion(struct data_context *d)
 
         if (d->desired.begin != DATA_START_VERIFIED || !m->state.slave.configured)
                 return DATA_STEP_DONE;
-        if (!query_positions(m, &written, &applied)) {
-                data_set_status(d, "cannot verify the GTID history before the promotion: %s", m->sql_error);
-                return DATA_STEP_FAILED;
-        }
+        if (!query_positions(m, &written, &applied))
+                return data_fail_step(d, "cannot verify the GTID history before the promotion: %s",
+                                      m->sql_error);
         for (uint8_t i = 0; i < m->history.as_replica.count; i++) {
                 if (was_replicated(m, &applied, m->history.as_replica.entry[i]))
                         continue;

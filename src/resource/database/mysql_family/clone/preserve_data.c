@@ -79,11 +79,9 @@ bool maria_preserve_diverged_binlog(struct data_context *d)
                 maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "unreplicated"), path));
         if (r == 0)
                 r = file_sync(MARIA_PRIVATE_PATH(&d->settings, ""));
-        if (r != 0) {
-                data_set_status(d, "cannot save the end of the binary log to %s before crash recovery: %s",
-                                path, data_error_text(-r));
-                return false;
-        }
+        if (r != 0)
+                return data_fail(d, "cannot save the end of the binary log to %s before crash recovery: %s",
+                                 path, data_error_text(-r));
         m->divergence_saved = true;
         data_log_event(
                 d,
@@ -160,10 +158,8 @@ bool maria_preserve_old_data(struct data_context *d)
         (void)unlink(MARIA_PRIVATE_PATH(&d->settings, OLD_DATA_REDUNDANT_FILE));
         if (rmdir(before) == 0 || errno == ENOENT)
                 return true;
-        if (rename(before, maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "kept"), path)) == -1) {
-                data_set_status(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
-                return false;
-        }
+        if (rename(before, maria_make_unique_path(MARIA_PRIVATE_PATH(&d->settings, "kept"), path)) == -1)
+                return data_fail(d, "cannot rename %s to %s: %s", before, path, data_error_text(errno));
         data_file_sync_parent_or_log(path); /* At worst, the directory is renamed again. */
         data_log_event(
                 d,

@@ -146,23 +146,18 @@ bool maria_may_start_program(struct data_context *d)
         struct stat st = {0};
 
         (void)data_file_read(path, text, sizeof(text) - 1);
-        if (data_file_error() != NULL) {
-                data_set_status(d, "%s", data_file_error());
-                return false;
-        }
+        if (data_file_error() != NULL)
+                return data_fail(d, "%s", data_file_error());
         if (sscanf(text, "%u.%u", &major, &minor) != 2)
                 return true;
         if ((stat(program, &st) == -1 || st.st_ino != known.st_ino || st.st_ctime != known.st_ctime) &&
-            maria_detect_version(&d->settings, program, &version, why) != 0) {
-                data_set_status(d, "%s", why);
-                return false;
-        }
+            maria_detect_version(&d->settings, program, &version, why) != 0)
+                return data_fail(d, "%s", why);
         known = st;
         if (version / 100 <= major * 100 + minor)
                 return true;
-        data_set_status(d, "the upgrade from %u.%u to %u.%u is irreversible; to allow it, delete %s", major,
-                        minor, version / 10000, version / 100 % 100, path);
-        return false;
+        return data_fail(d, "the upgrade from %u.%u to %u.%u is irreversible; to allow it, delete %s", major,
+                         minor, version / 10000, version / 100 % 100, path);
 }
 
 int maria_start_option_validation(struct data_context *d, const char *job)

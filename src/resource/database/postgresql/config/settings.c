@@ -361,8 +361,7 @@ bool pg_set_parameter(struct data_context *d, const char *name, const char *valu
                 text_copy(why, sizeof(why), pg->files.error);
         else
                 return true;
-        data_set_status(d, "cannot set %s: %s", name, why);
-        return false;
+        return data_fail(d, "cannot set %s: %s", name, why);
 }
 
 bool pg_write_replication_conf(struct data_context *d)
@@ -407,10 +406,8 @@ static bool remove_obsolete_settings(struct data_context *d)
 
         if (old == NULL && errno == ENOENT)
                 return true;
-        if (old == NULL) {
-                data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
-                return false;
-        }
+        if (old == NULL)
+                return data_fail(d, "cannot read %s: %s", path, data_error_text(errno));
         FILE *to = open_memory_stream(&t);
         for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
                 if (!is_obsolete_line(conf, path, number))
@@ -499,11 +496,9 @@ bool pg_settings_write(struct data_context *d)
         pg->archive.mode = strcasecmp(mode, "always") == 0 ? PG_ARCHIVE_ALWAYS
                            : pg_conf_is_on(mode)           ? PG_ARCHIVE_ON
                                                            : PG_ARCHIVE_OFF;
-        if (!pg_create_standby_signal(d)) {
-                data_set_status(d, "cannot write %s/standby.signal: %s", d->settings.data,
-                                data_error_text(errno));
-                return false;
-        }
+        if (!pg_create_standby_signal(d))
+                return data_fail(d, "cannot write %s/standby.signal: %s", d->settings.data,
+                                 data_error_text(errno));
         if (!pg_write_replication_conf(d) || write_main_conf_file(d) < 0 || !remove_obsolete_settings(d) ||
             !pg_passfile_write(d))
                 return false;

@@ -94,10 +94,8 @@ static bool prepare_promotion(struct data_context *d)
 
         if (r == 0)
                 r = pg_create_marker(d, PG_MARKER_PROMOTING);
-        if (r != 0) {
-                data_set_status(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
-                return false;
-        }
+        if (r != 0)
+                return data_fail(d, "cannot create a file in %s: %s", d->settings.data, data_error_text(-r));
         if (!pg->durability_checked)
                 pg_check_durability(d, false);
         /* The results of comparing this data with the previous primary no longer apply. */

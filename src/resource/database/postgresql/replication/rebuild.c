@@ -29,10 +29,8 @@ bool pg_rebuild_begin(struct data_context *d, bool accept_loss)
 
         if (pg_report_unusable_data_dir(d))
                 return false;
-        if (data_job_is_running(d) ? strcmp(d->job.name, "rewind") == 0 : data_job_has_exited(d, "rewind")) {
-                data_set_status(d, "pg_rewind is resynchronizing this replica; wait until it has finished");
-                return false;
-        }
+        if (data_job_is_running(d) ? strcmp(d->job.name, "rewind") == 0 : data_job_has_exited(d, "rewind"))
+                return data_fail(d, "pg_rewind is resynchronizing this replica; wait until it has finished");
         /* A replica that is streaming has not diverged, because the primary sends WAL only to a replica whose
          * own WAL is a part of the primary's history. */
         if (pg_operations.get_replay_state(d) == DATA_REPLAY_RUNNING) {

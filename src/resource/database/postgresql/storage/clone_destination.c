@@ -76,13 +76,11 @@ static bool prepare_data_destination(struct data_context *d, struct pg_clone_des
         text_format(to->option, sizeof(to->option), "--pgdata=%s",
                     pg_resolve_data_path(d, PG_NEW_DIR_SUFFIX, path));
         text_copy(to->disk, sizeof(to->disk), dirname(path));
-        if (pg_is_mount_point(pg_resolve_data_path(d, NULL, path))) {
-                data_set_status(
+        if (pg_is_mount_point(pg_resolve_data_path(d, NULL, path)))
+                return data_fail(
                         d,
                         "cannot replace %s with a new copy, because that directory is a mount point and cannot be renamed; set 'data' in haven.conf to a subdirectory of the mount point",
                         path);
-                return false;
-        }
         int error = create_writable_directory(to->disk, 0755);
         if (error != 0)
                 data_set_status(d, "cannot create a copy of the data in %s as user %s: %s", to->disk,
@@ -108,22 +106,18 @@ static bool prepare_wal_destination(struct data_context *d, struct pg_clone_dest
         char path[PG_PATH_SIZE];
         int r = pg_layout_find_regular_location(d, PG_WAL_LINK, NULL, to->disk);
 
-        if (r != 0) {
-                data_set_status(
+        if (r != 0)
+                return data_fail(
                         d, "cannot determine the WAL directory from the link %s/pg_wal or the file %s: %s",
                         d->settings.data, pg_layout_wal_record_path(d, path), data_error_text(-r));
-                return false;
-        }
         if (to->disk[0] == '\0')
                 return true;
         int error = create_writable_directory(to->disk, 0700);
-        if (error != 0) {
-                data_set_status(
+        if (error != 0)
+                return data_fail(
                         d,
                         "cannot copy the WAL to %s: %s; mount the WAL disk and make user %s the owner of that directory. To stop using a WAL disk, delete the pg_wal link and the file %s",
                         to->disk, strerror(error), d->settings.user, pg_layout_wal_record_path(d, path));
-                return false;
-        }
         if (!choose_staging_directory(d, PG_WAL_LINK, to->disk, path))
                 return false;
         text_format(to->option, sizeof(to->option), "--waldir=%s", path);
@@ -152,22 +146,18 @@ static bool prepare_tablespace(struct data_context *d, const PGresult *rows, int
         char path[PG_PATH_SIZE];
         int error = -pg_layout_find_regular_location(d, oid, location, to->disk);
 
-        if (error == 0 && pg_is_inside_data_dir(d, to->disk)) {
-                data_set_status(
+        if (error == 0 && pg_is_inside_data_dir(d, to->disk))
+                return data_fail(
                         d,
                         "cannot copy tablespace %s, because its location %s is inside the data directory; move the tablespace to a directory outside it",
                         name, to->disk);
-                return false;
-        }
         if (error == 0)
                 error = create_writable_directory(to->disk, 0700);
-        if (error != 0) {
-                data_set_status(
+        if (error != 0)
+                return data_fail(
                         d,
                         "cannot copy tablespace %s to %s: %s; mount the tablespace's disk, and create that directory with owner %s",
                         name, to->disk[0] != '\0' ? to->disk : location, strerror(error), d->settings.user);
-                return false;
-        }
         if (!choose_staging_directory(d, oid, to->disk, path))
                 return false;
         to->bytes = pg_get_number(rows, row, COLUMN_BYTES);
@@ -209,13 +199,12 @@ static bool has_enough_space(struct data_context *d, const char *disk, const str
                 return true;
         record_space_shortage(pg_get_engine(d), disk, needed / 10 * 11 + 11 - left);
         bool has_old = is_same_disk(disk, pg_resolve_data_path(d, PG_OLD_DIR_SUFFIX, old));
-        data_set_status(
+        return data_fail(
                 d,
                 "not enough disk space to copy the data from %s: %llu MB are needed in %s, and %llu MB are free; free space on that file system%s%s%s",
                 data_primary_name(d), (unsigned long long)needed / 10 * 11 / 1000000, disk,
                 (unsigned long long)left / 1000000, has_old ? ", or remove " : "", has_old ? old : "",
                 has_old ? " if you no longer need it" : "");
-        return false;
 }
 
 struct pg_clone_destination *pg_prepare_clone_destinations(struct data_context *d, size_t *ret_count)

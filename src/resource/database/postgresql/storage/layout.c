@@ -420,8 +420,7 @@ static bool visit_linked_dir(struct data_context *d, const char *name, linked_di
                 return pg_is_inside_data_dir(d, linked.target) || action(d, &linked);
         if (r == -EINVAL || r == -ENOENT)
                 return true;
-        data_set_status(d, "cannot read the symbolic link %s: %s", linked.link, data_error_text(-r));
-        return false;
+        return data_fail(d, "cannot read the symbolic link %s: %s", linked.link, data_error_text(-r));
 }
 
 static int is_oid(const struct dirent *entry)
@@ -439,10 +438,8 @@ static bool for_each_linked_dir(struct data_context *d, linked_dir_fn *action)
         if (!pg_has_data(d))
                 return true;
         int n = scandir(path, &entries, is_oid, alphasort);
-        if (n == -1 && errno != ENOENT) {
-                data_set_status(d, "cannot read %s: %s", path, data_error_text(errno));
-                return false;
-        }
+        if (n == -1 && errno != ENOENT)
+                return data_fail(d, "cannot read %s: %s", path, data_error_text(errno));
         bool done = visit_linked_dir(d, PG_WAL_LINK, action);
         for (int i = 0; i < n; i++) {
                 done = done && visit_linked_dir(d, entries[i]->d_name, action);

@@ -173,13 +173,11 @@ bool pg_save_config_and_wal(struct data_context *d, uint64_t fork)
                 r = save_wal(d, fork, pg->saved_dir);
         if (r == 0)
                 r = file_sync(pg->saved_dir);
-        if (r != 0) {
-                data_set_status(
+        if (r != 0)
+                return data_fail(
                         d,
                         "cannot resynchronize %s with the primary, because the files that only this node has cannot be saved in %s: %s",
                         d->settings.data, pg->saved_dir, data_error_text(-r));
-                return false;
-        }
         pg->save_incomplete = false;
         return true;
 }
