@@ -92,19 +92,15 @@ static void record_disk_error(const char *action, const char *directory)
 void data_hang_probe_disk(const char *directory, int depth)
 {
         static _Alignas(IO_BLOCK_SIZE) char block[IO_BLOCK_SIZE];
-        int fd = open_any_file(AT_FDCWD, directory, depth);
+        auto_close int fd = open_any_file(AT_FDCWD, directory, depth);
 
-        if (fd != -1) {
-                if (read(fd, block, sizeof(block)) == -1)
-                        record_disk_error("read from", directory);
-                close(fd);
-        }
+        if (fd != -1 && read(fd, block, sizeof(block)) == -1)
+                record_disk_error("read from", directory);
+        cleanup_close(&fd);
         memset(block, 0, sizeof(block));
         fd = open(directory, O_TMPFILE | O_WRONLY | O_DIRECT | O_CLOEXEC, 0600);
         if (fd == -1 || write(fd, block, sizeof(block)) == -1)
                 record_disk_error("write to", directory);
-        if (fd != -1)
-                close(fd);
 }
 
 struct probe_start {

@@ -5,6 +5,7 @@
 #include "resource/database/mysql/mysqld.h"
 #include "resource/database/mysql/persisted.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/path.h"
 #include "base/text.h"
@@ -27,12 +28,11 @@ char *mysqld_events_read_disabled(const struct data_settings *s)
 /* After a failure, the next response of the primary causes another attempt. */
 void mysqld_events_save_disabled(struct data_context *d, const char *list)
 {
-        char *saved = mysqld_events_read_disabled(&d->settings);
+        auto_free char *saved = mysqld_events_read_disabled(&d->settings);
 
         if (strcmp(saved == NULL ? "" : saved, list) != 0)
                 (void)file_replace(MARIA_PRIVATE_PATH(&d->settings, DISABLED_EVENTS_FILE), list, strlen(list),
                                    0600);
-        free(saved);
 }
 
 static bool is_scheduler_wanted(struct data_context *d)

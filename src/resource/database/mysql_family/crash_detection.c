@@ -111,7 +111,7 @@ void maria_record_clean_stop(struct data_context *d)
 
         if (maria_get_engine(d)->unclean_shutdown)
                 return;
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return;
         /* Without the marker "stopped", the next boot treats the shutdown as a crash. */
@@ -119,7 +119,6 @@ void maria_record_clean_stop(struct data_context *d)
                 log_warning("cannot sync %s: %s", d->settings.data, strerror(errno));
         else if (rename(path, stopped) == 0)
                 data_file_sync_parent_or_log(stopped);
-        close(fd);
 }
 
 void maria_scan_nontransactional_tables(struct data_context *d, bool now)

@@ -35,11 +35,10 @@ pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
         for (const char *const *file = maria_flavor.locked_files; *file != NULL; file++) {
                 struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
 
-                int fd = open(PATH_FORMAT("%s/%s", data, *file), O_RDWR | O_CLOEXEC);
+                auto_close int fd = open(PATH_FORMAT("%s/%s", data, *file), O_RDWR | O_CLOEXEC);
                 if (fd == -1)
                         continue;
                 bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
-                close(fd);
                 *ret_hidden = held && lock.l_pid <= 0;
                 if (held)
                         return lock.l_pid;

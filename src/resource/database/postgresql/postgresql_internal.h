@@ -330,6 +330,12 @@ static inline void pg_cleanup_result(PGresult **result)
         PQclear(*result);
 }
 
+/* Likewise for a connection. */
+#define auto_pqfinish __attribute__((cleanup(pg_cleanup_connection)))
+static inline void pg_cleanup_connection(PGconn **conn)
+{
+        PQfinish(*conn);
+}
 /* Copies the first line of the connection's error message, without the severity. */
 void pg_copy_error_message(const PGconn *conn, char *to, size_t size);
 /* Appends name='value' to a connection string, escaping backslashes and quotes. */

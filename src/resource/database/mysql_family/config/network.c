@@ -57,15 +57,12 @@ static bool is_address_unbound(const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(ip, port, &address);
-        int on = 1, fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        int on = 1;
+        auto_close int fd = socket(ip->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
-        if (fd == -1)
-                return false;
-        bool unused = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-                      setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)) == 0 &&
-                      bind(fd, (struct sockaddr *)&address, size) == 0;
-        close(fd);
-        return unused;
+        return fd != -1 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+               setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on)) == 0 &&
+               bind(fd, (struct sockaddr *)&address, size) == 0;
 }
 
 static void add_address_if_missing(const char *list, uint16_t port, const struct ip *ip,

@@ -7,6 +7,7 @@
 #include "resource/database/mysql_family/replication/binlog.h"
 
 #include "base/cleanup.h"
+#include "base/file.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -44,7 +45,7 @@ static uint64_t read_little_endian(const uint8_t *at, unsigned bytes)
 int binlog_find_newest(const char *index, const char *base, char ret_path[static BINLOG_PATH_SIZE])
 {
         char line[BINLOG_PATH_SIZE], last[BINLOG_PATH_SIZE] = "";
-        FILE *file = fopen(index, "re");
+        auto_fclose FILE *file = file_open_stream(index);
 
         if (file == NULL)
                 return -errno;
@@ -53,10 +54,10 @@ int binlog_find_newest(const char *index, const char *base, char ret_path[static
                 if (line[0] != '\0')
                         text_copy(last, sizeof(last), line);
         }
-        bool failed = ferror(file) != 0;
-        fclose(file);
-        if (failed || last[0] == '\0')
-                return failed ? -EIO : -ENOENT;
+        if (ferror(file) != 0)
+                return -EIO;
+        if (last[0] == '\0')
+                return -ENOENT;
         const char *slash = strrchr(base, '/');
         const char *name = strrchr(last, '/');
         if (last[0] == '/' || slash == NULL)

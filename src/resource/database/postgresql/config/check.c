@@ -202,7 +202,7 @@ static void check_running_server(struct data_context *d)
 
         if (pg_get_engine(d)->postmaster.pid == 0)
                 return;
-        PGconn *conn = pg_connect_local(d, "template1", why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_local(d, "template1", why, sizeof(why));
         auto_pqclear PGresult *r =
                 pg_select(conn, "select subname from pg_subscription where subsynccommit = 'off'");
 
@@ -223,7 +223,6 @@ static void check_running_server(struct data_context *d)
                        d->settings.user);
         check_hba_errors(conn);
         check_maintenance_database(conn);
-        PQfinish(conn);
 }
 
 void pg_check_config(struct data_context *d)

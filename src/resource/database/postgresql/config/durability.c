@@ -67,14 +67,13 @@ static void make_subscriptions_synchronous(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         for (int i = 0; i < PQntuples(r); i++) {
-                PGconn *conn = pg_connect_local(d, pg_get_string(r, i, 0), why, sizeof(why));
+                auto_pqfinish PGconn *conn = pg_connect_local(d, pg_get_string(r, i, 0), why, sizeof(why));
 
                 if (pg_execute(conn, pg_get_string(r, i, 2)))
                         data_log_event(
                                 d,
                                 "subscription %s in database %s: haven has set synchronous_commit to 'on', so that a failover loses no rows that the subscription has received",
                                 pg_get_string(r, i, 1), pg_get_string(r, i, 0));
-                PQfinish(conn);
         }
 }
 

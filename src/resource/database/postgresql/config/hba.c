@@ -2,6 +2,7 @@
  * haven needs. */
 #include "resource/database/postgresql/config/settings.h"
 
+#include "base/cleanup.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
 
@@ -137,8 +138,9 @@ char *pg_hba_path(const struct data_context *d, char to[static PG_PATH_SIZE])
  * user to the role of the same name. */
 static uint32_t read_ident_maps(const struct data_context *d, const char *map, bool *ret_maps_user)
 {
-        char path[PG_PATH_SIZE], line[LINE_SIZE],
-                *text = pg_conf_load_text(resolve_file_setting(d, "ident_file", "pg_ident.conf", path));
+        char path[PG_PATH_SIZE], line[LINE_SIZE];
+        auto_free char *text =
+                pg_conf_load_text(resolve_file_setting(d, "ident_file", "pg_ident.conf", path));
         unsigned int number = 0;
         uint32_t digest = 0;
         struct hba_rule r;
@@ -152,7 +154,6 @@ static uint32_t read_ident_maps(const struct data_context *d, const char *map, b
                 *ret_maps_user |= strcmp(r.type, map) == 0 && strcmp(r.databases, d->settings.user) == 0 &&
                                   strcmp(r.users, d->settings.user) == 0;
         }
-        free(text);
         return digest;
 }
 
@@ -282,13 +283,12 @@ int pg_hba_write(const struct data_context *d)
 {
         static uint32_t last_hash;
         struct pg_hba_findings notes;
-        char *text = pg_hba_generate(d, &notes);
+        auto_free char *text = pg_hba_generate(d, &notes);
         int r = text == NULL ? -errno : pg_conf_write_if_changed(PG_DATA_PATH(d, PG_HBA_FILE), text);
 
         if (r > 0 && text_hash(text) == last_hash)
                 r = PG_HBA_RESTORED;
         last_hash = r >= 0 ? text_hash(text) : 0;
-        free(text);
         return r;
 }
 

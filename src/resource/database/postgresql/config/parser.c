@@ -163,7 +163,7 @@ static int compare_by_name(const struct dirent **a, const struct dirent **b)
 
 static void read_directory(struct pg_conf *conf, const char *directory, int depth)
 {
-        struct dirent **names = NULL;
+        auto_free struct dirent **names = NULL;
         int n = scandir(directory, &names, is_conf_file, compare_by_name);
 
         conf->incomplete |= n == -1;
@@ -171,7 +171,6 @@ static void read_directory(struct pg_conf *conf, const char *directory, int dept
                 read_file(conf, PATH_FORMAT("%s/%s", directory, names[i]->d_name), false, depth);
                 free(names[i]);
         }
-        free(names);
 }
 
 static void parse_line(struct pg_conf *conf, char *text, const char *file, unsigned int line, int depth)

@@ -29,17 +29,14 @@ static bool find_hba_error(struct data_context *d, char to[static DATA_TEXT_SIZE
                 return true;
         }
         auto_pqclear PGresult *r = pg_select(pg->conn, sql);
-        bool found = PQntuples(r) > 0;
-        if (found) {
-                char *text = pg_conf_load_text(pg_data_path(d, PG_HBA_FILE, path));
-                unsigned int line = (unsigned int)pg_get_number(r, 0, 0),
-                             origin = pg_hba_source_line(text, line);
+        if (PQntuples(r) == 0)
+                return false;
+        auto_free char *text = pg_conf_load_text(pg_data_path(d, PG_HBA_FILE, path));
+        unsigned int line = (unsigned int)pg_get_number(r, 0, 0), origin = pg_hba_source_line(text, line);
 
-                text_format(to, DATA_TEXT_SIZE, "%s in file \"%s\" line %u", pg_get_string(r, 0, 1),
-                            origin != 0 ? user : path, origin != 0 ? origin : line);
-                free(text);
-        }
-        return found;
+        text_format(to, DATA_TEXT_SIZE, "%s in file \"%s\" line %u", pg_get_string(r, 0, 1),
+                    origin != 0 ? user : path, origin != 0 ? origin : line);
+        return true;
 }
 
 static bool find_config_error(struct data_context *d, char to[static DATA_TEXT_SIZE])
@@ -109,13 +106,12 @@ static void probe_tls(struct data_context *d)
                 return;
         state->tls_due = data_now_ms() + TLS_CHECK_INTERVAL_MS;
         pg_set_interrupt_fd(d->ipc_fd);
-        PGconn *conn = pg_connect_to_node(d, d->settings.self, true, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_node(d, d->settings.self, true, why, sizeof(why));
         pg_set_interrupt_fd(-1);
         if (conn != NULL)
                 state->tls_error[0] = '\0';
         else if (strstr(why, "SSL") != NULL || strstr(why, "certificate") != NULL)
                 text_copy(state->tls_error, sizeof(state->tls_error), why);
-        PQfinish(conn);
 }
 
 static void check_promotion_readiness(struct data_context *d)

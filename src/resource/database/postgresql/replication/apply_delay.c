@@ -1,6 +1,7 @@
 /* Applies the replication delay from haven.conf to a PostgreSQL replica, as recovery_min_apply_delay. */
 #include "resource/database/postgresql/replication/apply_delay.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 #include "resource/database/postgresql/config/settings.h"
 
@@ -17,11 +18,9 @@ const char *pg_format_apply_delay(const struct data_context *d, char to[static P
  * own files is left unchanged. */
 static bool is_delay_set_by_haven(const struct data_context *d)
 {
-        char *text = pg_conf_load_text(PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE));
-        bool found = text != NULL && strstr(text, PG_DELAY_PARAMETER) != NULL;
+        auto_free char *text = pg_conf_load_text(PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE));
 
-        free(text);
-        return found;
+        return text != NULL && strstr(text, PG_DELAY_PARAMETER) != NULL;
 }
 
 void pg_update_apply_delay(struct data_context *d)

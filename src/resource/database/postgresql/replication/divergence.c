@@ -189,7 +189,7 @@ static enum pg_compare_result test_streaming(struct data_context *d, PGconn *con
 static bool has_checkpointed_timeline(struct data_context *d, const char *name, uint32_t timeline)
 {
         char why[DATA_TEXT_SIZE];
-        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         auto_pqclear PGresult *r = pg_select(
                 conn, "select timeline_id from pg_control_checkpoint() where not pg_is_in_recovery() and "
                       "timeline_id = ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int");
@@ -199,7 +199,6 @@ static bool has_checkpointed_timeline(struct data_context *d, const char *name, 
                 data_set_status(d, "cannot open a connection to the new primary %s: %s", name, why);
         else if (!written)
                 data_set_status(d, "waiting for the new primary %s to complete its first checkpoint", name);
-        PQfinish(conn);
         return written;
 }
 
@@ -212,12 +211,10 @@ static bool can_rewind_from_replica(struct data_context *d, uint32_t timeline)
 
         if (version < 14 || version > 15)
                 return version > 15;
-        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         auto_pqclear PGresult *r = pg_select(conn, "select timeline_id from pg_control_checkpoint()");
-        bool written = r != NULL && pg_get_number(r, 0, 0) == timeline;
 
-        PQfinish(conn);
-        return written;
+        return r != NULL && pg_get_number(r, 0, 0) == timeline;
 }
 
 /* Reads the system identifier and the WAL segment size of the local server. Returns false if it does not
@@ -289,7 +286,7 @@ static size_t read_last_wal_page(const struct data_context *d, uint32_t timeline
         uint64_t start = (position - 1) / COMPARED_PAGE_SIZE * COMPARED_PAGE_SIZE, address;
 
         format_segment_name(timeline, start, segment_size, name);
-        int fd = open(PATH_FORMAT("%s/pg_wal/%s", d->settings.data, name), O_RDONLY | O_CLOEXEC);
+        auto_close int fd = open(PATH_FORMAT("%s/pg_wal/%s", d->settings.data, name), O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return 0;
         bool used = false;
@@ -300,7 +297,6 @@ static size_t read_last_wal_page(const struct data_context *d, uint32_t timeline
                 if (used || start % segment_size == 0)
                         break;
         }
-        close(fd);
         *ret_start = start;
         return !used ? 0 : position - start < COMPARED_PAGE_SIZE ? position - start : COMPARED_PAGE_SIZE;
 }
@@ -374,13 +370,12 @@ static enum pg_compare_result compare_wal(struct data_context *d, uint32_t timel
                 return PG_COMPARE_CAN_STREAM;
         text_format(sql, sizeof(sql), "START_REPLICATION PHYSICAL %X/%X TIMELINE %u",
                     (unsigned int)(start >> 32), (unsigned int)start, timeline);
-        PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         enum pg_compare_result comparison = conn != NULL && PQsendQuery(conn, sql) == 1
                                                     ? compare_streamed_wal(conn, own, n)
                                                     : PG_COMPARE_UNAVAILABLE;
         if (comparison == PG_COMPARE_UNAVAILABLE)
                 data_set_status(d, "cannot compare this node's WAL with the primary's: %s", why);
-        PQfinish(conn);
         return comparison;
 }
 
@@ -403,13 +398,11 @@ static bool is_replay_stuck(struct data_context *d)
 static bool primary_ran_unmanaged(struct data_context *d)
 {
         char why[DATA_TEXT_SIZE];
-        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         auto_pqclear PGresult *r = pg_select(
                 conn, "select size is not null from pg_stat_file('" PG_UNMANAGED_MARKER_FILE "', true)");
-        bool foreign = pg_get_bool(r, 0, 0);
 
-        PQfinish(conn);
-        return foreign;
+        return pg_get_bool(r, 0, 0);
 }
 
 static enum pg_compare_result compare_histories(struct data_context *d, PGconn *conn, uint32_t theirs,
@@ -452,7 +445,7 @@ static enum pg_compare_result check_divergence(struct data_context *d)
 {
         const char *name = data_primary_name(d);
         char why[DATA_TEXT_SIZE];
-        PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         auto_pqclear PGresult *r =
                 pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
         enum pg_compare_result comparison = PG_COMPARE_UNAVAILABLE;
@@ -486,7 +479,6 @@ static enum pg_compare_result check_divergence(struct data_context *d)
                     !has_checkpointed_timeline(d, name, theirs))
                         comparison = PG_COMPARE_NOT_READY;
         }
-        PQfinish(conn);
         return comparison;
 }
 
@@ -520,7 +512,7 @@ static bool has_timeline_diverged(struct data_context *d)
         pg_control_read(d);
         if (!own->valid || own->timeline == 0)
                 return false;
-        PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, true, why, sizeof(why));
         auto_pqclear PGresult *r =
                 pg_query(conn, DATA_TIMEOUT_MS, "IDENTIFY_SYSTEM", PG_SIMPLE_QUERY, NULL, NULL);
         auto_pqclear PGresult *history = NULL;
@@ -531,13 +523,10 @@ static bool has_timeline_diverged(struct data_context *d)
                 history = pg_query(conn, DATA_TIMEOUT_MS, sql, PG_SIMPLE_QUERY, NULL, NULL);
         }
         const char *text = history == NULL ? "" : pg_get_string(history, 0, 1);
-        bool diverged = history != NULL &&
-                        (!history_contains(text, own->timeline, own->checkpoint) ||
-                         (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
-                          !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));
-
-        PQfinish(conn);
-        return diverged;
+        return history != NULL &&
+               (!history_contains(text, own->timeline, own->checkpoint) ||
+                (own->min_recovery_lsn != 0 && own->min_recovery_timeline != timeline &&
+                 !history_contains(text, own->min_recovery_timeline, own->min_recovery_lsn)));
 }
 
 bool pg_repair_timeline_history(struct data_context *d)

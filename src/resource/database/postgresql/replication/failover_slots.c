@@ -169,8 +169,9 @@ static void compare_with_primary(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         pg_set_interrupt_fd(d->ipc_fd);
-        PGconn *primary = pg_connect_to_primary(d, false, why, sizeof(why));
-        PGresult *originals = list_originals(primary), *copies = NULL;
+        auto_pqfinish PGconn *primary = pg_connect_to_primary(d, false, why, sizeof(why));
+        PGresult *originals = list_originals(primary);
+        auto_pqclear PGresult *copies = NULL;
         pg_set_interrupt_fd(-1);
         if (originals != NULL) {
                 if (!d->desired.alone)
@@ -187,8 +188,6 @@ static void compare_with_primary(struct data_context *d)
                 replica.goal = originals;
         else
                 PQclear(originals);
-        PQclear(copies);
-        PQfinish(primary);
 }
 
 static bool must_switchover_wait(uint64_t now)
@@ -229,19 +228,16 @@ static void inspect_replica(struct data_context *d)
 static bool is_copy_expected(struct data_context *d, uint8_t node)
 {
         auto_pqclear PGresult *originals = list_originals(pg_get_engine(d)->conn);
-        bool expected = originals == NULL || needs_copies(originals);
         char why[DATA_TEXT_SIZE];
 
-        if (originals != NULL && expected) {
-                pg_set_interrupt_fd(d->ipc_fd);
-                PGconn *standby = pg_connect_to_node(d, node, false, why, sizeof(why));
-                auto_pqclear PGresult *copies = inspect_copies(standby, originals, originals);
-                pg_set_interrupt_fd(-1);
-                expected = copies == NULL ||
-                           (pg_get_bool(copies, 0, COPIES_MISSING) && pg_get_bool(copies, 0, COPIES_ENABLED));
-                PQfinish(standby);
-        }
-        return expected;
+        if (originals == NULL || !needs_copies(originals))
+                return originals == NULL;
+        pg_set_interrupt_fd(d->ipc_fd);
+        auto_pqfinish PGconn *standby = pg_connect_to_node(d, node, false, why, sizeof(why));
+        auto_pqclear PGresult *copies = inspect_copies(standby, originals, originals);
+        pg_set_interrupt_fd(-1);
+        return copies == NULL ||
+               (pg_get_bool(copies, 0, COPIES_MISSING) && pg_get_bool(copies, 0, COPIES_ENABLED));
 }
 
 /* A member of the synchronous set can be promoted at any moment, so a replica joins only when it has the

@@ -122,16 +122,14 @@ static enum data_step_result start_clone(struct data_context *d)
         enum data_step_result step = remove_leftover_directories(d, "remove");
         if (step != DATA_STEP_DONE)
                 return step;
-        struct pg_clone_destination *places =
+        auto_free struct pg_clone_destination *places =
                 pg_passfile_write(d) ? pg_prepare_clone_destinations(d, &count) : NULL;
         if (places == NULL) {
                 if (pg->space_shortage_count > 0 && !d->empty && !pg->replacing)
                         data_keep_offer_deletion(d);
                 return DATA_STEP_FAILED;
         }
-        step = run_basebackup(d, places, count);
-        free(places);
-        return step;
+        return run_basebackup(d, places, count);
 }
 
 /* Shows the percentage from a progress line such as "23456/123456 kB (19%), 0/1 tablespace" in the status. */

@@ -118,12 +118,11 @@ static PGresult *list_primary_slots(struct data_context *d)
 
         /* The last comparison before a switchover must be completed, although haven-core is busy then. */
         pg_set_interrupt_fd(epoch_is_none(d->desired.switchover) ? d->ipc_fd : -1);
-        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
         PGresult *slots = list_slots(conn);
         if (slots != NULL)
                 record_expected_slots(d, conn);
         pg_set_interrupt_fd(-1);
-        PQfinish(conn);
         return slots;
 }
 

@@ -27,7 +27,7 @@ static PGresult *query_tablespaces(struct data_context *d)
         static const char sql[] =
                 "select oid, spcname, pg_tablespace_location(oid), pg_tablespace_size(oid) from pg_tablespace";
         char why[DATA_TEXT_SIZE];
-        PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
+        auto_pqfinish PGconn *conn = pg_connect_to_primary(d, false, why, sizeof(why));
 
         pg_set_interrupt_fd(d->ipc_fd);
         PGresult *r = pg_query(conn, SIZE_QUERY_TIMEOUT_MS, sql, 0, NULL, NULL);
@@ -35,7 +35,6 @@ static PGresult *query_tablespaces(struct data_context *d)
         if (r == NULL)
                 data_set_status(d, "cannot copy the data from the primary %s yet: %s", data_primary_name(d),
                                 conn == NULL ? why : "the primary did not report the size of its databases");
-        PQfinish(conn);
         return r;
 }
 

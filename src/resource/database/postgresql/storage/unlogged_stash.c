@@ -141,18 +141,15 @@ static int link_relation_files_into_stash(const char *directory, const char *sta
 static int stash_database(const char *directory, void *any)
 {
         const char *stash = PATH_FORMAT("%s/" STASH_DIR, directory);
-        unsigned long *numbers;
+        auto_free unsigned long *numbers = NULL;
         size_t count;
         int r = pg_unlogged_list(directory, &numbers, &count);
 
-        if (r == 0 && count > 0) {
-                *(bool *)any = true;
-                r = pg_make_directory(stash);
-                if (r == 0)
-                        r = link_relation_files_into_stash(directory, stash, numbers, count);
-        }
-        free(numbers);
-        return r;
+        if (r != 0 || count == 0)
+                return r;
+        *(bool *)any = true;
+        r = pg_make_directory(stash);
+        return r != 0 ? r : link_relation_files_into_stash(directory, stash, numbers, count);
 }
 
 static bool is_gist_index(const char *init_fork)

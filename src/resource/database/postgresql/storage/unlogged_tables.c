@@ -47,7 +47,7 @@ static void add_table_names(struct unlogged_scan *s, const char *directory, cons
                 "select pg_relation_filenode(oid), format('%I.%s', current_database(), oid::regclass) "
                 "from pg_class where relpersistence = 'u' and relkind in ('r', 'S') "
                 "order by relkind = 'S', 2";
-        PGconn *conn = connect_by_oid(s->d, oid_from_directory(directory));
+        auto_pqfinish PGconn *conn = connect_by_oid(s->d, oid_from_directory(directory));
         auto_pqclear PGresult *r = pg_select(conn, sql);
         char unknown[64];
 
@@ -63,7 +63,6 @@ static void add_table_names(struct unlogged_scan *s, const char *directory, cons
                         if (numbers[k] == number)
                                 pg_name_list_add(&s->names, pg_get_string(r, i, 1));
         }
-        PQfinish(conn);
 }
 
 static int scan_database(const char *directory, void *user)
