@@ -277,11 +277,11 @@ static bool needs_recovery(const struct data_context *d)
 
 static enum data_step_result start_recovery(struct data_context *d)
 {
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], command[PG_PATH_SIZE];
+        char config[PG_PATH_SIZE], command[PG_PATH_SIZE];
         /* PostgreSQL requires a restore_command, even if all WAL is in pg_wal. */
         bool lacks_command = pg_read_startup_parameter(d, "restore_command", command, sizeof(command)) &&
                              command[0] == '\0';
-        char *argv[] = {program, "--single", "-D", d->settings.data, config,
+        char *argv[] = {PG_PROGRAM_PATH(d, "postgres"), "--single", "-D", d->settings.data, config,
                         "--recovery_target_action=promote",
                         /* With hot standby, max_connections would have to be as high as on the server that
                          * was backed up. */
@@ -292,7 +292,6 @@ static enum data_step_result start_recovery(struct data_context *d)
                 argv[ARRAY_SIZE(argv) - 2] = argv[ARRAY_SIZE(argv) - 3];
                 argv[ARRAY_SIZE(argv) - 3] = "--restore_command=false";
         }
-        text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
         text_format(config, sizeof(config), "--config_file=%s", pg_get_engine(d)->install.config);
         /* Remove standby.signal, which takes precedence over recovery.signal. A backup of a server under
          * haven always contains that file. */
@@ -302,7 +301,7 @@ static enum data_step_result start_recovery(struct data_context *d)
         if (r == 0)
                 r = data_job_start(d, RECOVERY_JOB, argv, pg_build_environment(d, false));
         if (r != 0)
-                return data_fail_step(d, "cannot run %s: %s", program, data_error_text(-r));
+                return data_fail_step(d, "cannot run %s: %s", argv[0], data_error_text(-r));
         data_set_status(d, "starting the recovery");
         return DATA_STEP_PENDING;
 }

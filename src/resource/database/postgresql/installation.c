@@ -65,13 +65,10 @@ int pg_check_data_dir(const struct data_context *d)
 static bool parse_debian_data_path(const struct data_context *d, int *ret_version,
                                    char name[static DATA_NAME_SIZE])
 {
-        char rest[DATA_PATH_SIZE];
+        const char *rest = text_skip_prefix(d->settings.data, DEBIAN_DATA_ROOT);
         int n = 0;
 
-        if (!text_starts_with(d->settings.data, DEBIAN_DATA_ROOT))
-                return false;
-        text_copy(rest, sizeof(rest), d->settings.data + strlen(DEBIAN_DATA_ROOT));
-        return sscanf(rest, "%d/%31[^/]%n", ret_version, name, &n) == 2 &&
+        return rest != NULL && sscanf(rest, "%d/%31[^/]%n", ret_version, name, &n) == 2 &&
                strspn(rest + n, "/") == strlen(rest + n);
 }
 
@@ -94,9 +91,8 @@ static int query_program_version(const char *directory)
  * links to only some of the programs. */
 static bool resolve_bin_directory(const char *directory, char ret_path[static PATH_MAX])
 {
-        char server[DATA_PATH_SIZE];
+        const char *server = PATH_FORMAT("%s/postgres", directory);
 
-        text_format(server, sizeof(server), "%s/postgres", directory);
         if (access(server, X_OK) == -1 || realpath(server, ret_path) == NULL)
                 return false;
         *strrchr(ret_path, '/') = '\0';
@@ -151,7 +147,7 @@ static void choose_log_file(const struct data_context *d, struct pg_installation
 void pg_find_installation(struct data_context *d)
 {
         struct pg_installation *p = &pg_get_engine(d)->install;
-        int data_version = pg_data_version(d), version = data_version, named = 0;
+        int version = pg_data_version(d), named = 0;
         char name[DATA_NAME_SIZE] = "";
         bool debian = parse_debian_data_path(d, &named, name);
 
@@ -235,11 +231,10 @@ static uint64_t parse_lsn(const char *text)
 void pg_control_read(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char program[DATA_PATH_SIZE + 32], message[16384];
-        char *argv[] = {program, d->settings.data, NULL};
+        char message[16384];
+        char *argv[] = {PG_PROGRAM_PATH(d, "pg_controldata"), d->settings.data, NULL};
 
         pg->control = (struct pg_control_data){0};
-        text_format(program, sizeof(program), "%s/pg_controldata", pg->install.bin_dir);
         if (!pg_has_data(d) || !pg_run_and_capture(argv, message, sizeof(message), PROGRAM_TIMEOUT_MS))
                 return;
         const char *system = find_field_value(message, "Database system identifier"),

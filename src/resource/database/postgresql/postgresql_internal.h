@@ -8,10 +8,12 @@
  * config/limits.c. */
 #pragma once
 
+#include "base/path.h"
 #include "resource/database/postgresql/config/parser.h"
 #include "resource/database/role.h"
 
 #include <libpq-fe.h>
+#include <string.h>
 
 #define PG_ROLE_DIGEST_SIZE       16
 #define PG_VERSION_MIN            13
@@ -317,6 +319,14 @@ static inline bool pg_get_bool(const PGresult *result, int row, int column)
         return pg_get_string(result, row, column)[0] == 't';
 }
 
+/* Returns the first row whose first column is `name`, or -1. */
+static inline int pg_find_row(const PGresult *result, const char *name)
+{
+        for (int i = 0; i < PQntuples(result); i++)
+                if (strcmp(pg_get_string(result, i, 0), name) == 0)
+                        return i;
+        return -1;
+}
 /* Like pg_query(), without parameters and with the usual time limit. */
 static inline PGresult *pg_select(PGconn *conn, const char *sql)
 {
@@ -506,6 +516,9 @@ struct pg_name_list {
 };
 void pg_name_list_add(struct pg_name_list *names, const char *name);
 const char *pg_name_list_format(const struct pg_name_list *names, char to[static PG_WARNING_SIZE]);
+/* Sets the warning to "SUBJECT: NAMES", or clears it if the list is empty. */
+void pg_set_list_warning(struct data_context *d, enum pg_warning kind, const char *subject,
+                         const struct pg_name_list *names);
 
 /* File helpers (storage/files.c). Those that build a path return `to`; those that return int return 0 or a
  * negative errno. */
@@ -513,6 +526,8 @@ const char *pg_name_list_format(const struct pg_name_list *names, char to[static
 char *pg_data_path(const struct data_context *d, const char *file, char to[static PG_PATH_SIZE]);
 /* Likewise, in a buffer that is valid until the end of the enclosing block. */
 #define PG_DATA_PATH(d, file) pg_data_path(d, file, (char[PG_PATH_SIZE]){0})
+/* Likewise for one of PostgreSQL's programs. */
+#define PG_PROGRAM_PATH(d, name) ((char *)PATH_FORMAT("%s/%s", pg_get_engine(d)->install.bin_dir, name))
 /* Builds the path of a sibling of the data directory, by appending "." and `suffix` to the directory's
  * path. Uses the directory of the state file if nothing can be created next to the data directory. */
 char *pg_path_outside_data_dir(const struct data_context *d, const char *suffix,

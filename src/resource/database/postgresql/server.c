@@ -189,15 +189,14 @@ static bool read_and_check_server_config(struct data_context *d)
 static bool raise_wal_level(struct data_context *d)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], output[256];
-        char *argv[] = {program,     "--single", "-D", d->settings.data, config, "--wal_level=replica",
-                        "template1", NULL};
+        char config[PG_PATH_SIZE], output[256];
+        char *argv[] = {PG_PROGRAM_PATH(d, "postgres"), "--single",  "-D", d->settings.data, config,
+                        "--wal_level=replica",          "template1", NULL};
         struct child_run run = {
                 .argv = argv, .limit = span_ms(STOP_TIMEOUT_MS), .output = output, .size = sizeof(output)};
 
         if (!pg->control.wal_minimal)
                 return true;
-        text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
         text_format(config, sizeof(config), "--config_file=%s", pg->install.config);
         if (!pg->control.in_production && pg_is_file_absent(PG_DATA_PATH(d, "standby.signal")) &&
             child_run(&run) == 0)
@@ -217,11 +216,11 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
         static char options[PG_OVERRIDES_MAX][sizeof(((struct pg_override *)NULL)->value) + 64];
         struct pg_engine *pg = pg_get_engine(d);
         const struct pg_overrides *all = pg_overrides_compute(d, control);
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], set[] = "-c", keep[] = "wal_recycle=off";
-        char *argv[8 + 2 * PG_OVERRIDES_MAX] = {program, "-D", d->settings.data, set, config};
+        char config[PG_PATH_SIZE], set[] = "-c", keep[] = "wal_recycle=off";
+        char *argv[8 + 2 * PG_OVERRIDES_MAX] = {PG_PROGRAM_PATH(d, "postgres"), "-D", d->settings.data, set,
+                                                config};
         size_t n = 5;
 
-        text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
         text_format(config, sizeof(config), "config_file=%s/" PG_MAIN_CONF_FILE, d->settings.data);
         for (size_t i = 0; i < all->count; i++) {
                 if (!all->item[i].on_command_line)
@@ -237,7 +236,7 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
         pg_create_runtime_directories(d);
         int r = data_server_start(d, argv, pg_build_environment(d, true));
         if (r != 0)
-                return data_fail_step(d, "cannot start %s: %s", program, data_error_text(-r));
+                return data_fail_step(d, "cannot start %s: %s", argv[0], data_error_text(-r));
         pg->started_at = data_now_ms();
         /* synchronous_standby_names is nonempty from the start, so commits honor it
          * (replication/synchronous.c). */

@@ -132,17 +132,12 @@ static bool is_server_failure(const struct data_context *d, const char *why, con
 
 static void probe_tablespaces(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
-        size_t n = strlen(pg_data_path(d, "pg_tblspc/", path));
+        const char *path = PG_DATA_PATH(d, "pg_tblspc");
         auto_closedir DIR *links = opendir(path);
 
-        if (links == NULL)
-                return;
         for (const struct dirent *e; (e = directory_next(links));)
-                if (e->d_name[0] != '.') {
-                        text_copy(path + n, sizeof(path) - n, e->d_name);
-                        data_hang_probe_disk(path, TABLESPACE_DEPTH);
-                }
+                if (e->d_name[0] != '.')
+                        data_hang_probe_disk(PATH_FORMAT("%s/%s", path, e->d_name), TABLESPACE_DEPTH);
 }
 
 bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE])

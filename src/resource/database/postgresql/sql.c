@@ -62,9 +62,8 @@ static PGconn *connect_to_server(const struct pg_connect_option *options, PGVerb
         }
         PGconn *conn = PQconnectStartParams(names, values, 0);
         PQsetErrorVerbosity(conn, verbosity);
-        while (conn != NULL && PQstatus(conn) != CONNECTION_BAD && next != PGRES_POLLING_OK) {
-                if (next == PGRES_POLLING_FAILED)
-                        break;
+        while (conn != NULL && PQstatus(conn) != CONNECTION_BAD && next != PGRES_POLLING_OK &&
+               next != PGRES_POLLING_FAILED) {
                 if (!wait_for_socket(conn, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, until)) {
                         text_format(why, why_size, "the connection timed out");
                         PQfinish(conn);

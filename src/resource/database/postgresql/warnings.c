@@ -76,3 +76,14 @@ const char *pg_name_list_format(const struct pg_name_list *names, char to[static
                 text_format(to + n, PG_WARNING_SIZE - n, " and %u more", names->omitted);
         return to;
 }
+
+void pg_set_list_warning(struct data_context *d, enum pg_warning kind, const char *subject,
+                         const struct pg_name_list *names)
+{
+        char text[PG_WARNING_SIZE];
+
+        if (names->text[0] == '\0')
+                pg_clear_warning(d, kind);
+        else
+                pg_set_warning(d, kind, "%s: %s", subject, pg_name_list_format(names, text));
+}

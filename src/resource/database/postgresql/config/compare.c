@@ -41,14 +41,6 @@ static void free_config_snapshot(struct config_snapshot *f)
         PQclear(f->rules);
 }
 
-static int find_row(const PGresult *r, const char *name)
-{
-        for (int i = 0; i < PQntuples(r); i++)
-                if (strcmp(pg_get_string(r, i, 0), name) == 0)
-                        return i;
-        return -1;
-}
-
 /* Lists the settings that differ. String values are not shown, because they can contain a command with a
  * password. */
 static void compare_settings(const PGresult *ours, const PGresult *theirs, struct pg_name_list *names)
@@ -57,7 +49,7 @@ static void compare_settings(const PGresult *ours, const PGresult *theirs, struc
 
         for (int i = 0; i < PQntuples(ours); i++) {
                 const char *name = pg_get_string(ours, i, 0);
-                int k = find_row(theirs, name);
+                int k = pg_find_row(theirs, name);
 
                 if (k == -1 || strcmp(pg_get_string(ours, i, 1), pg_get_string(theirs, k, 1)) == 0 ||
                     (!pg_get_bool(ours, i, 2) && !pg_get_bool(theirs, k, 2)))
@@ -72,7 +64,7 @@ static void compare_settings(const PGresult *ours, const PGresult *theirs, struc
 static void compare_read_only(struct data_context *d, const PGresult *theirs, struct pg_name_list *names)
 {
         static const char name[] = "default_transaction_read_only";
-        int k = find_row(theirs, name);
+        int k = pg_find_row(theirs, name);
 
         if (k != -1 && !pg_conf_is_on(pg_get_string(theirs, k, 1)) &&
             pg_conf_is_on(pg_conf_value(&pg_get_engine(d)->files.conf, name, "off")))
@@ -84,7 +76,7 @@ static void compare_extensions(const PGresult *ours, const PGresult *theirs, str
         char text[160];
 
         for (int k = 0; k < PQntuples(theirs); k++) {
-                int i = find_row(ours, pg_get_string(theirs, k, 0));
+                int i = pg_find_row(ours, pg_get_string(theirs, k, 0));
 
                 if (i != -1 && strcmp(pg_get_string(ours, i, 1), pg_get_string(theirs, k, 1)) == 0)
                         continue;

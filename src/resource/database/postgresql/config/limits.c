@@ -77,15 +77,15 @@ static bool primary_was_shut_down(struct data_context *d)
         const struct pg_engine *pg = pg_get_engine(d);
         auto_pqclear PGresult *r = pg_select(pg->conn, sql);
         uint64_t end = pg->state.position, segment = pg_get_number(r, 0, 1);
-        char program[PG_PATH_SIZE], timeline[32], from[48], to[48], output[16384];
-        char *argv[] = {program, "-p", PG_DATA_PATH(d, "pg_wal"), timeline, from, to, NULL};
+        char timeline[32], from[48], to[48], output[16384];
+        char *argv[] = {
+                PG_PROGRAM_PATH(d, "pg_waldump"), "-p", PG_DATA_PATH(d, "pg_wal"), timeline, from, to, NULL};
 
         text_format(timeline, sizeof(timeline), "--timeline=%s", pg_get_string(r, 0, 0));
         if (segment == 0 || end == 0)
                 return false;
         uint64_t into = (end - 1) % segment + 1,
                  start = end - (into < WAL_TAIL_BYTES ? into : WAL_TAIL_BYTES);
-        text_format(program, sizeof(program), "%s/pg_waldump", pg->install.bin_dir);
         text_format(from, sizeof(from), "--start=%X/%X", (unsigned int)(start >> 32), (unsigned int)start);
         text_format(to, sizeof(to), "--end=%X/%X", (unsigned int)(end >> 32), (unsigned int)end);
         if (!pg_run_and_capture(argv, output, sizeof(output), DATA_TIMEOUT_MS))

@@ -76,15 +76,15 @@ static void validate_config(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         struct pg_config_files *f = &pg->files;
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE], output[4096];
-        char *argv[] = {program, "-D", d->settings.data, "-c", config, "-C", "port", NULL};
+        char config[PG_PATH_SIZE], output[4096];
+        char *argv[] = {
+                PG_PROGRAM_PATH(d, "postgres"), "-D", d->settings.data, "-c", config, "-C", "port", NULL};
         struct child_run run = {.argv = argv,
                                 .limit = PROGRAM_TIMEOUT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
 
-        text_format(program, sizeof(program), "%s/postgres", pg->install.bin_dir);
         text_format(config, sizeof(config), "config_file=%s", pg->install.config);
         f->validated = child_run(&run) == 0 && run.status != -1;
         f->digest = f->conf.digest;
@@ -95,7 +95,7 @@ static void validate_config(struct data_context *d)
                 text_format(
                         f->error, sizeof(f->error),
                         "%s did not finish checking the configuration files; check the node's load and its disks",
-                        program);
+                        argv[0]);
         else if (run.status != 0)
                 record_validation_error(f, output);
 }
@@ -116,10 +116,9 @@ bool pg_settings_read(struct data_context *d)
 
 bool pg_read_startup_parameter(struct data_context *d, const char *name, char *to, size_t size)
 {
-        char program[PG_PATH_SIZE], config[PG_PATH_SIZE];
+        char *program = PG_PROGRAM_PATH(d, "postgres"), config[PG_PATH_SIZE];
         char *argv[] = {program, "-D", d->settings.data, "-c", config, "-C", (char *)name, NULL};
 
-        text_format(program, sizeof(program), "%s/postgres", pg_get_engine(d)->install.bin_dir);
         text_format(config, sizeof(config), "config_file=%s", pg_get_engine(d)->install.config);
         if (!pg_run_and_capture(argv, to, size, (uint32_t)span_to_ms(PROGRAM_TIMEOUT)))
                 return false;

@@ -113,9 +113,9 @@ static bool is_waiting_for_archive(struct data_context *d)
                 "where backend_type = 'startup'");
         int pid = (int)pg_get_number(r, 0, 0);
         bool unchanged = r != NULL && pg_get_number(r, 0, 1) == pg->state.replayed;
-        char path[64], children[64];
+        const char *path = PATH_FORMAT("/proc/%d/task/%d/children", pid, pid);
+        char children[64];
 
-        text_format(path, sizeof(path), "/proc/%d/task/%d/children", pid, pid);
         return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_wal_segment(d);
 }
 

@@ -48,11 +48,6 @@ static void extract_job_error(const struct data_context *d, char *to, size_t siz
         text_sanitize(to);
 }
 
-static bool has_job_succeeded(const struct data_context *d)
-{
-        return WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0;
-}
-
 static enum data_step_result start_job(struct data_context *d, const char *name, char *const argv[])
 {
         char *environment[] = {"LC_ALL=C", NULL}; /* The output is parsed, so it must be in English. */
@@ -84,7 +79,7 @@ static enum data_step_result remove_leftover_directories(struct data_context *d,
 static enum data_step_result run_basebackup(struct data_context *d, struct pg_clone_destination *places,
                                             size_t count)
 {
-        char program[PG_PATH_SIZE], from[2048], slot[DATA_NAME_SIZE + 16];
+        char *program = PG_PROGRAM_PATH(d, "pg_basebackup"), from[2048], slot[DATA_NAME_SIZE + 16];
         char *const fixed[] = {
                 program, "--dbname",      from,        "--wal-method=stream", "--checkpoint=fast", "--slot",
                 slot,    "--no-password", "--progress"};
@@ -95,7 +90,6 @@ static enum data_step_result run_basebackup(struct data_context *d, struct pg_cl
         memcpy(argv, fixed, sizeof(fixed));
         for (size_t i = 0; i < count; i++)
                 argv[ARRAY_SIZE(fixed) + i] = places[i].option;
-        text_format(program, sizeof(program), "%s/pg_basebackup", pg_get_engine(d)->install.bin_dir);
         pg_build_primary_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-copy");
         pg_slot_name(d, d->settings.self, slot, sizeof(slot));
@@ -268,7 +262,7 @@ static enum data_step_result install_new_data(struct data_context *d)
 
 static bool removal_has_failed(const struct data_context *d)
 {
-        return data_job_has_exited(d, "remove") && !has_job_succeeded(d);
+        return data_job_has_exited(d, "remove") && d->job.status != 0;
 }
 
 /* Handles a failed pg_basebackup, and starts a job that removes the partial copy. pg_clone_from_primary()
@@ -295,7 +289,7 @@ enum data_step_result pg_clone_from_primary(struct data_context *d)
                         report_progress(d);
                 return DATA_STEP_PENDING;
         }
-        if (data_job_has_exited(d, "copy") && !has_job_succeeded(d))
+        if (data_job_has_exited(d, "copy") && d->job.status != 0)
                 return handle_clone_failure(d);
         if (removal_has_failed(d))
                 data_set_status(d, "cannot remove the files of an earlier copy: %.*s",
@@ -335,12 +329,11 @@ static uint64_t parse_divergence_lsn(const char *message)
 static enum data_step_result start_rewind(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char program[PG_PATH_SIZE], from[2048];
+        char *program = PG_PROGRAM_PATH(d, "pg_rewind"), from[2048];
         char *argv[] = {
                 program, "--target-pgdata", d->settings.data, "--source-server", from, "--no-ensure-shutdown",
                 NULL};
 
-        text_format(program, sizeof(program), "%s/pg_rewind", pg->install.bin_dir);
         pg_build_primary_conninfo(d, from, sizeof(from));
         pg_conninfo_add(from, sizeof(from), "application_name", "haven-rewind");
         pg_conninfo_add(from, sizeof(from), "dbname", "postgres");
@@ -371,7 +364,7 @@ enum data_step_result pg_run_rewind(struct data_context *d)
                 return start_rewind(d);
         }
         pg->diverged = false;
-        if (has_job_succeeded(d)) {
+        if (d->job.status == 0) {
                 uint64_t fork = parse_divergence_lsn(d->job.output_tail);
 
                 pg_archive_after_rewind(d);

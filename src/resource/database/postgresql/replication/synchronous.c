@@ -40,9 +40,7 @@ static void format_standby_name(const struct data_context *d, uint8_t node,
 
 static uint8_t find_node_for_standby(const struct data_context *d, const char *standby)
 {
-        return text_starts_with(standby, PG_STANDBY_PREFIX)
-                       ? data_node_find(&d->settings, standby + strlen(PG_STANDBY_PREFIX))
-                       : DATA_NO_NODE;
+        return data_node_find(&d->settings, text_skip_prefix(standby, PG_STANDBY_PREFIX));
 }
 
 /* Returns the position of `standby` in `list`, a value of synchronous_standby_names, counting from 1, or 0 if

@@ -88,12 +88,8 @@ static void report_lost_slots(struct data_context *d)
                 text_format(text, sizeof(text), "%.*s", (int)n, lines);
                 pg_name_list_add(&names, text);
         }
-        if (names.text[0] == '\0')
-                pg_clear_warning(d, PG_WARN_SLOTS_LOST);
-        else
-                pg_set_warning(d, PG_WARN_SLOTS_LOST,
-                               "these logical replication slots were lost when the primary changed: %s",
-                               pg_name_list_format(&names, text));
+        pg_set_list_warning(d, PG_WARN_SLOTS_LOST,
+                            "these logical replication slots were lost when the primary changed", &names);
 }
 
 /* --- Copies of physical slots, and warnings --- */
@@ -131,27 +127,11 @@ static bool has_wal_status(const PGresult *slots, int row, const char *status)
         return strcmp(pg_get_string(slots, row, COLUMN_WAL_STATUS), status) == 0;
 }
 
-/* Returns the row of the slot called `name`, or -1 if there is none. */
-static int find_slot_row(const PGresult *slots, const char *name)
-{
-        for (int i = 0; i < PQntuples(slots); i++)
-                if (strcmp(pg_get_string(slots, i, COLUMN_NAME), name) == 0)
-                        return i;
-        return -1;
-}
-
-static char *slot_marker_path(const struct data_context *d, const char *slot, const char *mark,
-                              char to[static PG_PATH_SIZE])
-{
-        text_format(to, PG_PATH_SIZE, "%s/pg_replslot/%s/%s", d->settings.data, slot, mark);
-        return to;
-}
+#define SLOT_MARKER_PATH(d, slot, mark) PATH_FORMAT("%s/pg_replslot/%s/%s", (d)->settings.data, slot, mark)
 
 static bool has_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
-        char path[PG_PATH_SIZE];
-
-        return access(slot_marker_path(d, slot, mark, path), F_OK) == 0;
+        return access(SLOT_MARKER_PATH(d, slot, mark), F_OK) == 0;
 }
 
 /* Creates the marker file `mark` (SLOT_COPY_MARKER_FILE or SLOT_ORIGINAL_MARKER_FILE) in the slot's
@@ -159,14 +139,16 @@ static bool has_slot_marker(const struct data_context *d, const char *slot, cons
 static void set_slot_marker(const struct data_context *d, const char *slot, const char *mark)
 {
         static const char *const marks[] = {SLOT_COPY_MARKER_FILE, SLOT_ORIGINAL_MARKER_FILE};
-        char path[PG_PATH_SIZE];
 
-        for (size_t i = 0; i < ARRAY_SIZE(marks); i++)
+        for (size_t i = 0; i < ARRAY_SIZE(marks); i++) {
+                const char *path = SLOT_MARKER_PATH(d, slot, marks[i]);
+
                 if ((mark == NULL || strcmp(mark, marks[i]) != 0) && has_slot_marker(d, slot, marks[i]) &&
-                    unlink(slot_marker_path(d, slot, marks[i], path)) == 0)
+                    unlink(path) == 0)
                         data_file_sync_parent_or_log(path); /* The markers are set again periodically. */
+        }
         if (mark != NULL && !has_slot_marker(d, slot, mark))
-                (void)pg_touch_file(slot_marker_path(d, slot, mark, path));
+                (void)pg_touch_file(SLOT_MARKER_PATH(d, slot, mark));
 }
 
 static bool can_copy_slot(const PGresult *there, int row)
@@ -200,7 +182,7 @@ static void update_slot_copy(struct data_context *d, const PGresult *here, int i
         PGconn *conn = pg_get_engine(d)->conn;
         const char *name = pg_get_string(here, i, COLUMN_NAME);
         bool is_copy = has_slot_marker(d, name, SLOT_COPY_MARKER_FILE);
-        int k = find_slot_row(there, name);
+        int k = pg_find_row(there, name);
 
         if (!pg_get_bool(here, i, COLUMN_PHYSICAL) ||
             (!is_copy && !has_slot_marker(d, name, SLOT_ORIGINAL_MARKER_FILE)))
@@ -228,8 +210,7 @@ static void update_slot_copies(struct data_context *d, const PGresult *here, con
                 if (!pg_get_bool(here, i, COLUMN_ACTIVE))
                         update_slot_copy(d, here, i, there);
         for (int k = 0; k < PQntuples(there) && !d->desired.alone; k++)
-                if (can_copy_slot(there, k) &&
-                    find_slot_row(here, pg_get_string(there, k, COLUMN_NAME)) == -1)
+                if (can_copy_slot(there, k) && pg_find_row(here, pg_get_string(there, k, COLUMN_NAME)) == -1)
                         create_slot_copy(d, there, k);
 }
 
@@ -266,11 +247,7 @@ static void report_stale_slots(struct data_context *d, const PGresult *here, boo
                 text_format(text, sizeof(text), "%s (%s)", pg_get_string(here, i, COLUMN_NAME), why);
                 pg_name_list_add(&names, text);
         }
-        if (names.text[0] != '\0')
-                pg_set_warning(d, PG_WARN_SLOTS_STALE, "stale replication slots: %s",
-                               pg_name_list_format(&names, text));
-        else
-                pg_clear_warning(d, PG_WARN_SLOTS_STALE);
+        pg_set_list_warning(d, PG_WARN_SLOTS_STALE, "stale replication slots", &names);
 }
 
 static const char *describe_slot_type(const PGresult *slots, int row)
@@ -290,7 +267,7 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
         for (int k = 0; k < PQntuples(there); k++) {
                 const char *name = pg_get_string(there, k, COLUMN_NAME);
                 bool is_physical = pg_get_bool(there, k, COLUMN_PHYSICAL);
-                int i = find_slot_row(here, name);
+                int i = pg_find_row(here, name);
 
                 if (has_wal_status(there, k, "lost") ||
                     (i != -1 && pg_get_bool(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED) &&
@@ -299,13 +276,9 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
                 text_format(text, sizeof(text), "%s (%s)", name, describe_slot_type(there, k));
                 pg_name_list_add(&names, text);
         }
-        if (names.text[0] != '\0')
-                pg_set_warning(
-                        d, PG_WARN_SLOTS_MISSING,
-                        "a failover to this node would lose these replication slots of the primary: %s",
-                        pg_name_list_format(&names, text));
-        else
-                pg_clear_warning(d, PG_WARN_SLOTS_MISSING);
+        pg_set_list_warning(d, PG_WARN_SLOTS_MISSING,
+                            "a failover to this node would lose these replication slots of the primary",
+                            &names);
 }
 
 static void sync_slots_with_primary(struct data_context *d, const PGresult *before)

@@ -249,13 +249,12 @@ static bool entry_belongs_to_dir(const struct linked_dir *linked, const char *en
 static bool is_destination_free(const struct linked_dir *linked, const char *directory)
 {
         auto_closedir DIR *dir = opendir(directory);
-        char path[2 * PG_PATH_SIZE];
         bool occupied = false;
 
         if (dir == NULL)
                 return errno == ENOENT;
         for (const struct dirent *entry; !occupied && (entry = directory_next(dir));) {
-                text_format(path, sizeof(path), "%s/%s", directory, entry->d_name);
+                const char *path = PATH_FORMAT("%s/%s", directory, entry->d_name);
                 occupied = entry_belongs_to_dir(linked, entry->d_name) ||
                            (find_alt_dir_suffix(path) != NULL && !is_temporary_alt_dir(path) &&
                             strcmp(path, linked->target) != 0);
@@ -265,7 +264,6 @@ static bool is_destination_free(const struct linked_dir *linked, const char *dir
 
 static int move_files(const struct linked_dir *linked, const char *from, const char *to)
 {
-        char target[2 * PG_PATH_SIZE];
         auto_closedir DIR *dir = opendir(from);
         int r = dir == NULL ? -errno : 0;
 
@@ -278,7 +276,7 @@ static int move_files(const struct linked_dir *linked, const char *from, const c
                 }
                 if (!entry_belongs_to_dir(linked, entry->d_name))
                         continue;
-                text_format(target, sizeof(target), "%s/%s", to, entry->d_name);
+                const char *target = PATH_FORMAT("%s/%s", to, entry->d_name);
                 if (access(target, F_OK) == 0)
                         r = -EEXIST;
                 else if (renameat(dirfd(dir), entry->d_name, AT_FDCWD, target) == -1)

@@ -84,7 +84,6 @@ void pg_unlogged_update_warning(struct data_context *d)
 {
         struct pg_unlogged_state *u = &pg_get_engine(d)->unlogged;
         struct unlogged_scan s = {.d = d};
-        char text[PG_WARNING_SIZE];
         uint64_t began = data_now_ms();
 
         if (began < u->scan_due || pg_for_each_database(d, scan_database, &s) != 0)
@@ -102,12 +101,8 @@ void pg_unlogged_update_warning(struct data_context *d)
         s.with_names = true;
         if (s.digest != 0 && pg_for_each_database(d, scan_database, &s) != 0)
                 return;
-        if (s.names.text[0] == '\0')
-                pg_clear_warning(d, PG_WARN_UNLOGGED);
-        else
-                pg_set_warning(d, PG_WARN_UNLOGGED,
-                               "a failover or switchover empties the UNLOGGED tables: %s",
-                               pg_name_list_format(&s.names, text));
+        pg_set_list_warning(d, PG_WARN_UNLOGGED, "a failover or switchover empties the UNLOGGED tables",
+                            &s.names);
 }
 
 /* Starts REINDEX if the database has a PG_REINDEX_FILE. Returns 1 in that case, which ends the search. */

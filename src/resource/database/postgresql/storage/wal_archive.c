@@ -37,12 +37,11 @@
 #define FORMER_PRIMARY_GRACE_MS    10000
 #define ARCHIVE_COMMAND_TIMEOUT_MS 20000
 
-static char *build_data_path(const struct data_context *d, const char *directory, const char *name,
-                             const char *suffix, char to[static PG_PATH_SIZE])
-{
-        text_format(to, PG_PATH_SIZE, "%s/%s/%s%s", d->settings.data, directory, name, suffix);
-        return to;
-}
+/* These paths are valid until the end of the enclosing block. */
+#define WAL_PATH(d, name)   PATH_FORMAT("%s/pg_wal/%s", (d)->settings.data, name)
+#define SPOOL_PATH(d, name) PATH_FORMAT("%s/" UNARCHIVED_WAL_DIR "/%s", (d)->settings.data, name)
+#define STATUS_PATH(d, name, suffix)                                                                         \
+        PATH_FORMAT("%s/" ARCHIVE_STATUS_DIR "/%s%s", (d)->settings.data, name, suffix)
 
 /* Returns true for a WAL segment, or a .partial, .backup or .history file. Such a name is safe in a shell
  * command. */
@@ -77,17 +76,14 @@ static unsigned int find_next_wal_file(const char *directory, const char *after,
 
 static bool has_archive_status(const struct data_context *d, const char *name, const char *suffix)
 {
-        char path[PG_PATH_SIZE];
-
-        return !pg_is_file_absent(build_data_path(d, ARCHIVE_STATUS_DIR, name, suffix, path));
+        return !pg_is_file_absent(STATUS_PATH(d, name, suffix));
 }
 
 static void mark_archived(const struct data_context *d, const char *name)
 {
-        char ready[PG_PATH_SIZE], done[PG_PATH_SIZE];
+        const char *done = STATUS_PATH(d, name, ".done");
 
-        if (rename(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, ready),
-                   build_data_path(d, ARCHIVE_STATUS_DIR, name, ".done", done)) == 0)
+        if (rename(STATUS_PATH(d, name, READY_SUFFIX), done) == 0)
                 data_file_sync_parent_or_log(done); /* At worst, the file is archived twice. */
 }
 
@@ -98,14 +94,13 @@ static void mark_archived(const struct data_context *d, const char *name)
  * the caller should continue in a later iteration. */
 static int spool_file(const struct data_context *d, const char *name, bool by_link)
 {
-        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
+        const char *from = WAL_PATH(d, name), *to = SPOOL_PATH(d, name);
 
-        if (!pg_is_file_absent(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", to)))
+        if (!pg_is_file_absent(to))
                 return 0;
-        int r = pg_make_directory(pg_data_path(d, UNARCHIVED_WAL_DIR, from));
+        int r = pg_make_directory(PG_DATA_PATH(d, UNARCHIVED_WAL_DIR));
         if (r != 0)
                 return r;
-        build_data_path(d, "pg_wal", name, "", from);
         if (by_link && link(from, to) == 0)
                 return 0;
         r = pg_copy_file(from, to);
@@ -190,13 +185,13 @@ bool pg_archive_is_idle(struct data_context *d)
 static void handle_archive_command_result(struct data_context *d)
 {
         struct pg_archive_state *a = &pg_get_engine(d)->archive;
-        char path[PG_PATH_SIZE];
+        const char *path = SPOOL_PATH(d, a->name);
 
         if (d->side_job.pid != 0 || d->side_job.name == NULL)
                 return;
         if (WIFEXITED(d->side_job.status) && WEXITSTATUS(d->side_job.status) == 0) {
                 mark_archived(d, a->name);
-                if (unlink(build_data_path(d, UNARCHIVED_WAL_DIR, a->name, "", path)) == 0)
+                if (unlink(path) == 0)
                         data_file_sync_parent_or_log(path); /* At worst, the file is archived twice. */
                 a->error[0] = '\0';
         } else {
@@ -260,10 +255,9 @@ void pg_archive_after_rewind(const struct data_context *d)
 /* Passes a spooled file to the server's archiver, which takes any file that has a .ready status. */
 static bool queue_for_archiver(const struct data_context *d, const char *name)
 {
-        char from[PG_PATH_SIZE], to[PG_PATH_SIZE];
+        const char *to = WAL_PATH(d, name);
 
-        if (link(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", from),
-                 build_data_path(d, "pg_wal", name, "", to)) == 0) {
+        if (link(SPOOL_PATH(d, name), to) == 0) {
                 if (directory_sync_parent(to) != 0)
                         return false;
         } else if (errno != EEXIST) {
@@ -271,21 +265,18 @@ static bool queue_for_archiver(const struct data_context *d, const char *name)
         }
         if (has_archive_status(d, name, READY_SUFFIX))
                 return true;
-        (void)unlink(build_data_path(d, ARCHIVE_STATUS_DIR, name, ".done", to));
-        return pg_touch_file(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, to)) == 0;
+        (void)unlink(STATUS_PATH(d, name, ".done"));
+        return pg_touch_file(STATUS_PATH(d, name, READY_SUFFIX)) == 0;
 }
 
 /* Nothing is flushed to disk, because that would delay the promotion. A file that reappears in the spool
  * after a crash does no harm. */
 void pg_archive_requeue_spooled(const struct data_context *d)
 {
-        char path[PG_PATH_SIZE];
         auto_closedir DIR *dir = pg_get_engine(d)->archive.mode == PG_ARCHIVE_OFF
                                          ? NULL
                                          : opendir(PG_DATA_PATH(d, UNARCHIVED_WAL_DIR));
 
-        if (dir == NULL)
-                return;
         for (const struct dirent *entry; (entry = directory_next(dir));) {
                 const char *name = entry->d_name;
 
@@ -293,11 +284,9 @@ void pg_archive_requeue_spooled(const struct data_context *d)
                         /* haven's own archive_command is working on this file, so keep the server's archiver
                          * away from it. The file stays in the spool if the command fails. */
                         mark_archived(d, name);
-                else if (is_wal_file(name) &&
-                         access(build_data_path(d, ARCHIVE_STATUS_DIR, name, READY_SUFFIX, path), F_OK) ==
-                                 0 &&
-                         access(build_data_path(d, "pg_wal", name, "", path), F_OK) == 0)
-                        (void)unlink(build_data_path(d, UNARCHIVED_WAL_DIR, name, "", path));
+                else if (is_wal_file(name) && access(STATUS_PATH(d, name, READY_SUFFIX), F_OK) == 0 &&
+                         access(WAL_PATH(d, name), F_OK) == 0)
+                        (void)unlink(SPOOL_PATH(d, name));
         }
 }
 
@@ -307,11 +296,10 @@ void pg_archive_requeue_spooled(const struct data_context *d)
 static void handle_missing_archive_command(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char path[PG_PATH_SIZE];
 
         if (!pg->state.in_recovery && pg->archive.mode != PG_ARCHIVE_OFF &&
             queue_for_archiver(d, pg->archive.name)) {
-                (void)unlink(build_data_path(d, UNARCHIVED_WAL_DIR, pg->archive.name, "", path));
+                (void)unlink(SPOOL_PATH(d, pg->archive.name));
                 pg->archive.due = 0;
                 return;
         }
