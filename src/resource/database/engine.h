@@ -243,6 +243,11 @@ static inline bool data_is_asynchronous_replica(const struct data_context *d)
 {
         return d->desired.asynchronous >> d->settings.self & 1;
 }
+/* Returns the file of certificates against which replication connections are verified, or "". */
+static inline const char *data_trusted_ca(const struct data_context *d)
+{
+        return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
+}
 /* Returns CLOCK_BOOTTIME in milliseconds. */
 uint64_t data_now_ms(void);
 

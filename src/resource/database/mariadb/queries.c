@@ -30,13 +30,13 @@ bool maria_query_variables(struct data_context *d)
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
         if (row != NULL) {
-                now->read_only = atoi(maria_column_value(result, row, "read_only")) != 0;
+                now->read_only = maria_column_int(result, row, "read_only") != 0;
                 now->server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), NULL, 10);
                 text_copy(now->changed_variable, sizeof(now->changed_variable),
                           maria_column_value(result, row, "changed"));
                 now->is_primary = !now->read_only;
-                now->semisync_enabled = atoi(maria_column_value(result, row, "enabled")) != 0;
-                now->semisync_enforced = atoi(maria_column_value(result, row, "endless")) != 0;
+                now->semisync_enabled = maria_column_int(result, row, "enabled") != 0;
+                now->semisync_enforced = maria_column_int(result, row, "endless") != 0;
                 gtid_set_parse(maria_column_value(result, row, "written"), &now->binlog_pos);
                 gtid_set_parse(maria_column_value(result, row, "applied"), &now->slave_pos);
                 maria_history_observe(d, maria_column_value(result, row, "history"));

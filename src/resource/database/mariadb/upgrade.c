@@ -58,8 +58,8 @@ static bool needs_upgrade(struct data_context *d)
         bool found = false;
 
         for (size_t i = 0; i < ARRAY_SIZE(record_names); i++) {
-                char path[MARIA_PATH_SIZE], text[64] = "";
-                text_format(path, sizeof(path), "%s/%s", d->settings.data, record_names[i]);
+                const char *path = PATH_FORMAT("%s/%s", d->settings.data, record_names[i]);
+                char text[64] = "";
                 if (file_read(path, text, sizeof(text) - 1) == -ENOENT)
                         continue;
                 if (sscanf(text, "%4u.%2u", &major, &minor) == 2 && major * 100UL + minor >= running)

@@ -34,11 +34,6 @@ static bool add_gtids(struct maria_engine *m, struct mysqld_gtids *s, const char
         return false;
 }
 
-static bool is_true(MYSQL_RES *result, MYSQL_ROW row, const char *column)
-{
-        return atoi(maria_column_value(result, row, column)) != 0;
-}
-
 /* Returns true if this server process was the primary at the last inspection, and haven has not begun to demote it. */
 static bool should_remain_primary(const struct data_context *d)
 {
@@ -53,11 +48,11 @@ static bool store_variables(struct data_context *d, MYSQL_RES *result, MYSQL_ROW
         struct mysqld_engine *y = mysqld_get_engine(d);
         struct maria_server_state *now = &y->base.state;
 
-        now->read_only = is_true(result, row, "read_only");
+        now->read_only = maria_column_int(result, row, "read_only") != 0;
         now->is_primary = !now->read_only || should_remain_primary(d);
-        y->super_read_only = is_true(result, row, "super");
-        now->semisync_enabled = is_true(result, row, "enabled");
-        now->semisync_enforced = is_true(result, row, "endless");
+        y->super_read_only = maria_column_int(result, row, "super") != 0;
+        now->semisync_enabled = maria_column_int(result, row, "enabled") != 0;
+        now->semisync_enforced = maria_column_int(result, row, "endless") != 0;
         text_copy(now->changed_variable, sizeof(now->changed_variable),
                   maria_column_value(result, row, "changed"));
         mysqld_gtids_clear(&y->executed);
@@ -137,7 +132,7 @@ bool mysqld_query_replication(struct data_context *d)
         if (row != NULL) {
                 maria_parse_replica_status(result, row, &m->state.slave);
                 m->state.slave.configured = true;
-                m->state.slave.uses_gtid = is_true(result, row, "Auto_Position");
+                m->state.slave.uses_gtid = maria_column_int(result, row, "Auto_Position") != 0;
         }
         const char *text = row == NULL ? "" : maria_column_value(result, row, "Retrieved_Gtid_Set");
         struct mysqld_gtids retrieved = {0};

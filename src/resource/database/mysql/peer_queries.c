@@ -59,10 +59,10 @@ static void store_primary_status(struct data_context *d, uint8_t node, MYSQL_RES
         MYSQL_ROW row = mysql_fetch_row(result);
 
         p->is_primary = node == d->desired.owner && row != NULL &&
-                        atoi(maria_column_value(result, row, "leads")) != 0 &&
+                        maria_column_int(result, row, "leads") != 0 &&
                         read_gtids(&y->primary.executed, result, row, "owned", "executed") &&
                         read_gtids(&y->primary.purged, result, row, "purged", "purged");
-        p->accepts_acks = p->is_primary && atoi(maria_column_value(result, row, "lets_confirm")) != 0;
+        p->accepts_acks = p->is_primary && maria_column_int(result, row, "lets_confirm") != 0;
         if (!p->is_primary)
                 return;
         y->primary.node = node;
@@ -88,7 +88,7 @@ static void store_replica_status(struct data_context *d, uint8_t node, MYSQL_RES
                        d->settings.node[d->settings.self].address) == 0;
         p->received = mysqld_position_of(&y->replica[node]);
         p->behind_seconds =
-                row == NULL ? 0 : (uint32_t)atoi(maria_column_value(result, row, "Seconds_Behind_Source"));
+                row == NULL ? 0 : (uint32_t)maria_column_int(result, row, "Seconds_Behind_Source");
 }
 
 void mysqld_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQL_RES *result, bool owner)

@@ -66,11 +66,6 @@ static void compare_with_primary(struct data_context *d)
                 m->recent_clones = 0;
 }
 
-static const char *trusted_ca(const struct data_context *d)
-{
-        return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
-}
-
 /* The primary's invitation ends with haven-data's session there, so a working connection keeps its account. */
 static void choose_account(struct data_context *d, char user[static MARIA_USER_SIZE])
 {
@@ -93,7 +88,7 @@ static bool configure_receiver(struct data_context *d, const char *more)
         char user[MARIA_USER_SIZE], ca[2 * DATA_PATH_SIZE + 4];
 
         choose_account(d, user);
-        maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
+        maria_quote(data_trusted_ca(d), '\'', ca, sizeof(ca));
         m->change_master_at = data_now_ms();
         return (!m->state.slave.io_running || maria_stop_io_thread(m)) &&
                maria_execute(m, "set global rpl_semi_sync_replica_enabled = %d", m->use_semisync) &&
@@ -181,7 +176,8 @@ static bool must_restart_receiver(struct data_context *d)
 
         choose_account(d, user);
         if (strcmp(s->user, user) != 0 || !s->uses_tls ||
-            s->verifies_cert != (d->settings.tls == DATA_TLS_VERIFY) || strcmp(s->ca, trusted_ca(d)) != 0)
+            s->verifies_cert != (d->settings.tls == DATA_TLS_VERIFY) ||
+            strcmp(s->ca, data_trusted_ca(d)) != 0)
                 return true;
         if (s->io_connected)
                 return false;

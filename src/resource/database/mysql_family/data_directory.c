@@ -104,16 +104,13 @@ bool maria_data_belongs_to_group(const struct data_settings *s)
 
 int maria_write_group_marker(const struct data_settings *s)
 {
-        char path[DATA_PATH_SIZE + 32], mine[128];
+        char mine[128];
 
         if (maria_data_belongs_to_group(s))
                 return 0;
-        text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR, s->data);
-        if (mkdir(path, 0700) == -1 && errno != EEXIST)
-                return -errno;
         format_group_identity(s, mine);
-        text_format(path, sizeof(path), "%s/" MARIA_PRIVATE_DIR "/group", s->data);
-        return file_replace(path, mine, strlen(mine), 0600);
+        int r = directory_create(PATH_FORMAT("%s/" MARIA_PRIVATE_DIR, s->data), 0700);
+        return r != 0 ? r : file_replace(MARIA_PRIVATE_PATH(s, "group"), mine, strlen(mine), 0600);
 }
 
 /* Each server needs its own temporary directory, because a starting server deletes all temporary tables
@@ -140,7 +137,7 @@ static int prepare_staging_directory(const struct data_settings *s, char path[st
                 return -errno;
         text_format(path, DATA_PATH_SIZE + 32, "%s/" MARIA_PRIVATE_DIR "/new", s->data);
         int r = maria_dir_clear(path);
-        return r == 0 && mkdir(path, 0700) == -1 && errno != EEXIST ? -errno : r;
+        return r != 0 ? r : directory_create(path, 0700);
 }
 
 /* Without --force, mariadb-install-db looks up the host name in DNS, and blocks if the

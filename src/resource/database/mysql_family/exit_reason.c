@@ -16,11 +16,9 @@ static const char *extract_error_message(const char *line)
         return at == NULL ? NULL : at + strlen("[ERROR] ");
 }
 
-struct known_error {
+static const struct {
         const char *pattern, *explanation;
-};
-
-static const struct known_error known_errors[] = {
+} known_errors[] = {
         {"Address already in use", "port %u is in use"},
         {"No space left on device", "the disk is full; free space on it"},
         {"Disk is full", "the disk is full; free space on it"},

@@ -382,6 +382,8 @@ bool maria_is_user_lock_held(struct maria_engine *m, const char *prefix, const c
 bool maria_quote(const char *name, char quote, char *to, size_t size);
 /* Returns a column of the row by name, or "" if the column is NULL or does not exist. */
 const char *maria_column_value(MYSQL_RES *result, MYSQL_ROW row, const char *name);
+/* Likewise for a number, which is then 0. */
+int maria_column_int(MYSQL_RES *result, MYSQL_ROW row, const char *name);
 
 /* Frees the result of maria_query() when its variable goes out of scope, as in base/cleanup.h. */
 #define auto_free_result __attribute__((cleanup(maria_cleanup_result)))

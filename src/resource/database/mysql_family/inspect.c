@@ -210,8 +210,8 @@ void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_s
         s->sql_running = strcasecmp(flavored_column(result, row, replica, "SQL_Running"), "Yes") == 0;
         s->drained = strstr(flavored_column(result, row, replica, "SQL_Running_State"),
                             "has read all relay log") != NULL;
-        s->io_error = (unsigned)atoi(maria_column_value(result, row, "Last_IO_Errno"));
-        s->sql_error = (unsigned)atoi(maria_column_value(result, row, "Last_SQL_Errno"));
+        s->io_error = (unsigned)maria_column_int(result, row, "Last_IO_Errno");
+        s->sql_error = (unsigned)maria_column_int(result, row, "Last_SQL_Errno");
         text_copy(s->io_error_text, sizeof(s->io_error_text),
                   maria_column_value(result, row, "Last_IO_Error"));
         text_copy(s->sql_error_text, sizeof(s->sql_error_text),
@@ -220,7 +220,7 @@ void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_s
         text_sanitize(s->sql_error_text);
         s->filter = find_replication_filter(result, row);
         s->behind_seconds = (uint32_t)atoi(flavored_column(result, row, "Seconds_Behind", source));
-        s->delay = (uint32_t)atoi(maria_column_value(result, row, "SQL_Delay"));
+        s->delay = (uint32_t)maria_column_int(result, row, "SQL_Delay");
 }
 
 /* Returns the replica that must acknowledge each commit, as a node mask for d->observed.waits, or 0 if there
@@ -245,7 +245,6 @@ static void record_sync_start_position(struct data_context *d, uint64_t waits)
 
         if (waits == 0 || maria_flavor.record_sync_start(d))
                 m->sync_nodes = waits;
-        m->unacked_commits = m->state.unacked_commits;
 }
 
 /* Returns true if a replica was invited to acknowledge commits but has not done so in time. Only one replica

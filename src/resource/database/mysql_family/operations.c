@@ -142,10 +142,10 @@ static bool rebuild_cancel(struct data_context *d)
 static bool is_restored_data_usable(struct data_context *d)
 {
         const struct data_settings *s = &d->settings;
-        char why[DATA_TEXT_SIZE], path[MARIA_PATH_SIZE];
+        const char *path = PATH_FORMAT("%s/mysql", s->data);
+        char why[DATA_TEXT_SIZE];
         enum maria_datadir_state is = maria_classify_datadir(s, why);
 
-        text_format(path, sizeof(path), "%s/mysql", s->data);
         if (is == MARIA_DATADIR_NOT_DATABASE || is == MARIA_DATADIR_UNREADABLE)
                 return data_fail(d, "%s", why);
         if (is != MARIA_DATADIR_HAS_DATA)

@@ -6,6 +6,7 @@
 #include <errmsg.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define QUERY_SIZE_MAX               4096
@@ -247,4 +248,9 @@ const char *maria_column_value(MYSQL_RES *result, MYSQL_ROW row, const char *nam
                 if (strcasecmp(field[i].name, name) == 0)
                         return row[i] == NULL ? "" : row[i];
         return "";
+}
+
+int maria_column_int(MYSQL_RES *result, MYSQL_ROW row, const char *name)
+{
+        return atoi(maria_column_value(result, row, name));
 }

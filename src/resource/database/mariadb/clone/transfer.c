@@ -46,8 +46,7 @@
 
 #define exit_with_error(...) (print_status(__VA_ARGS__), exit(EXIT_FAILURE))
 
-static void print_status(const char *format, ...) __attribute__((format(printf, 1, 2)));
-static void print_status(const char *format, ...)
+static void __attribute__((format(printf, 1, 2))) print_status(const char *format, ...)
 {
         va_list args;
 

@@ -109,16 +109,16 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                 if (m->clone_end.known)
                         gtid_set_merge(&m->clone_end.position, &position);
         } else if (owner) {
-                p->is_primary = row != NULL && atoi(maria_column_value(result, row, "leads")) != 0 &&
+                p->is_primary = row != NULL && maria_column_int(result, row, "leads") != 0 &&
                                 store_primary_status(d, p, result, row);
-                p->accepts_acks = row != NULL && atoi(maria_column_value(result, row, "lets_confirm")) != 0;
-                p->hosts_restricted = p->is_primary && atoi(maria_column_value(result, row, "narrow")) != 0;
+                p->accepts_acks = row != NULL && maria_column_int(result, row, "lets_confirm") != 0;
+                p->hosts_restricted = p->is_primary && maria_column_int(result, row, "narrow") != 0;
                 /* A different recovery ID causes a full copy in any case, and explains the difference. */
                 if (p->is_primary && strcmp(m->primary.recovery_id, m->recovery_id) == 0)
                         maria_history_compare(d);
         } else if (row != NULL) {
                 bool known = gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &p->received);
-                p->behind_seconds = (uint32_t)atoi(maria_column_value(result, row, "Seconds_Behind_Master"));
+                p->behind_seconds = (uint32_t)maria_column_int(result, row, "Seconds_Behind_Master");
                 p->is_receiving =
                         known && strcasecmp(maria_column_value(result, row, "Slave_IO_Running"), "Yes") == 0;
                 if (m->state.responsive && m->state.is_primary && m->lock_conn == NULL &&
@@ -126,7 +126,7 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                            d->settings.node[d->settings.self].address) == 0)
                         maria_accounts_handle_refusal(
                                 d, (uint8_t)(p - m->peer),
-                                (unsigned)atoi(maria_column_value(result, row, "Last_IO_Errno")),
+                                (unsigned)maria_column_int(result, row, "Last_IO_Errno"),
                                 maria_column_value(result, row, "Last_IO_Error"));
         } else {
                 p->is_receiving = false;

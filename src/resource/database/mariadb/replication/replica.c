@@ -21,11 +21,6 @@
 #define RETRY_DELAY_MS               2000
 #define SQL_THREAD_RESTART_WINDOW_MS (10 * 60 * 1000)
 
-static const char *trusted_ca(const struct data_context *d)
-{
-        return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
-}
-
 /* Certificate verification is set explicitly: from 11.4 on, a replica verifies by default, but during a
  * rolling upgrade an older primary may have no certificate. */
 bool maria_change_source(struct data_context *d, uint8_t node, const char *user, uint32_t delay)
@@ -33,7 +28,7 @@ bool maria_change_source(struct data_context *d, uint8_t node, const char *user,
         struct maria_engine *m = maria_get_engine(d);
         char ca[2 * DATA_PATH_SIZE + 4];
 
-        maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
+        maria_quote(data_trusted_ca(d), '\'', ca, sizeof(ca));
         return maria_execute(
                        m,
                        "change master to master_host = '%s', master_port = %u, master_user = '%s',"
@@ -101,7 +96,7 @@ static bool is_replication_config_current(const struct data_context *d, const ch
         const struct maria_slave_status *s = &m->state.slave;
 
         if (!s->uses_tls || s->verifies_cert != (d->settings.tls == DATA_TLS_VERIFY) ||
-            strcmp(s->ca, trusted_ca(d)) != 0 || s->delay != d->desired.delay)
+            strcmp(s->ca, data_trusted_ca(d)) != 0 || s->delay != d->desired.delay)
                 return false;
         return strcmp(s->user, user) == 0 &&
                ((s->io_error != ER_ACCESS_DENIED_ERROR && s->io_error != ERROR_TLS_CONNECTION) ||

@@ -187,18 +187,15 @@ bool maria_is_relay_file(const char *file)
 static int make_preserved_binlog_directory(const char *base, const char *preserved,
                                            char target[static MARIA_PATH_SIZE])
 {
-        char link[MARIA_PATH_SIZE], prefix[MARIA_PATH_SIZE];
+        const char *link = PATH_FORMAT("%s/" BINLOG_LINK_NAME, preserved),
+                   *prefix = PATH_FORMAT("%s.haven", base);
 
-        text_format(link, sizeof(link), "%s/" BINLOG_LINK_NAME, preserved);
-        text_format(prefix, sizeof(prefix), "%s.haven", base);
         ssize_t n = readlink(link, target, MARIA_PATH_SIZE - 1);
         if (n > 0)
                 target[n] = '\0';
         else if (symlink(maria_make_unique_path(prefix, target), link) == -1)
                 return -errno;
-        if (mkdir(target, 0700) == -1 && errno != EEXIST)
-                return -errno;
-        return file_sync(preserved);
+        return directory_create(target, 0700) != 0 ? -errno : file_sync(preserved);
 }
 
 int maria_preserve_external_logs(const struct maria_config *c, const char *preserved)

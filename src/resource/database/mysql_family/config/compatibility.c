@@ -157,19 +157,12 @@ static bool is_same_value(const char *a, const char *b)
  * value stays in effect. */
 static const char *describe_option_override(const char *name, const char *value, const char *configured)
 {
-        static const char *const kept[] = {"defaults-file", "no-defaults", "ignore-db-dirs",
-                                           "slave-parallel-threads", "plugin-load-add"};
-        static const char *const by_role[] = {"read-only",
-                                              "init-rpl-role",
-                                              "rpl-semi-sync-master-enabled",
-                                              "rpl-semi-sync-slave-enabled",
-                                              "super-read-only",
-                                              "rpl-semi-sync-source-enabled",
-                                              "rpl-semi-sync-replica-enabled"};
-
-        if (text_index(name, kept, ARRAY_SIZE(kept)) >= 0)
+        if (TEXT_IS_ONE_OF(name, "defaults-file", "no-defaults", "ignore-db-dirs", "slave-parallel-threads",
+                           "plugin-load-add"))
                 return NULL;
-        if (text_index(name, by_role, ARRAY_SIZE(by_role)) >= 0)
+        if (TEXT_IS_ONE_OF(name, "read-only", "init-rpl-role", "rpl-semi-sync-master-enabled",
+                           "rpl-semi-sync-slave-enabled", "super-read-only", "rpl-semi-sync-source-enabled",
+                           "rpl-semi-sync-replica-enabled"))
                 return "a value that depends on the node's role";
         if (strcmp(name, "server-id") == 0)
                 return "a random number";

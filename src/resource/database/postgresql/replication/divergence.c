@@ -86,7 +86,7 @@ PGconn *pg_connect_to_node(struct data_context *d, uint8_t node, bool replicatio
                 {"application_name", "haven"},
                 {"gssencmode", "disable"},
                 {"sslmode", ssl_mode(d)},
-                {"sslrootcert", d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : ""},
+                {"sslrootcert", data_trusted_ca(d)},
                 {replication ? "replication" : "options", replication ? "true" : "-c search_path=pg_catalog"},
                 {NULL, NULL}};
 
