@@ -40,7 +40,6 @@ enum data_step_result {
 };
 
 struct data_engine {
-        const char *name;
         /* Maximum size of the synchronous set, which is the primary plus its synchronous replicas: 2 if the
          * primary can wait for only one replica; 0 if unlimited. */
         uint8_t sync_set_max;

@@ -131,17 +131,17 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
 static bool has_matching_state_file(const struct data_settings *s, const char *directory, const char *called,
                                     char name[static DATA_NAME_SIZE])
 {
-        char path[DATA_PATH_SIZE + 300], right[2 * DATA_NAME_SIZE];
+        const char *path = PATH_FORMAT("%s/%s/memory", directory, called);
+        char right[2 * DATA_NAME_SIZE];
         struct stat st;
         json_auto_t *json = NULL;
 
-        text_format(path, sizeof(path), "%s/%s/memory", directory, called);
         if (lstat(path, &st) == -1 || !S_ISREG(st.st_mode) || load_json_file(path, &json) != 0 ||
             json == NULL)
                 return false;
-        const char *resource = json_string_value(json_object_get(json, "resource"));
-        text_format(right, sizeof(right), "%s.%s", s->group, resource == NULL ? "" : resource);
-        return resource != NULL && text_is_valid_name(resource) && is_for_this_group_and_node(s, json) &&
+        const char *resource = json_get_string(json, "resource");
+        text_format(right, sizeof(right), "%s.%s", s->group, resource);
+        return text_is_valid_name(resource) && is_for_this_group_and_node(s, json) &&
                json_has_string(json, "data", s->data) && strcmp(called, right) == 0 &&
                text_copy(name, DATA_NAME_SIZE, resource);
 }

@@ -67,11 +67,6 @@ static int drbd_disk_is_blank(const char *path, bool whole)
 #define METADATA_PROBE_INTERVAL_MS 3000
 #define COMMAND_ATTEMPTS_MAX       5 /* Failures in a row before haven gives up on an action. */
 
-struct drbd_engine *drbd_get_engine(struct data_context *d)
-{
-        return d->engine_state;
-}
-
 const char *drbd_peer_name(const struct data_context *d)
 {
         const struct drbd_engine *drbd = d->engine_state;
@@ -200,7 +195,6 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
                      (drbd->state.primary ||
                       (drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_UP_TO_DATE));
         uint64_t remembered = strtoull(d->persistent.note, NULL, 16);
-        char text[DATA_ENGINE_NOTE_SIZE];
 
         /* DRBD keeps the identifier at which the nodes parted in the second place. */
         if (remembered != 0 && generation[0] != remembered && generation[1] == remembered)
@@ -213,8 +207,7 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
                 drbd->data_outdated &= generation[i] != remembered;
         if (!whole || drbd->never_synced || generation[0] == remembered)
                 return;
-        snprintf(text, sizeof(text), "%016" PRIx64, generation[0]);
-        text_copy(d->persistent.note, sizeof(d->persistent.note), text);
+        text_format(d->persistent.note, sizeof(d->persistent.note), "%016" PRIx64, generation[0]);
         data_state_save(&d->settings, &d->persistent);
 }
 
@@ -249,7 +242,7 @@ static bool handle_metadata_probe_result(struct data_context *d, struct drbd_eng
 static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
 {
         const char *name = d->job.name;
-        bool good = WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0;
+        bool good = d->job.status == 0;
 
         drbd->state_valid = false; /* The command may have changed the state. */
         if (strcmp(name, "get-gi") == 0)
@@ -599,8 +592,6 @@ static const struct data_role_phases phases = {
 };
 
 const struct data_engine data_engine = {
-        .name = "drbd",
-        .sync_set_max = 0,
         .init = engine_init,
         .inspect = drbd_inspect_device,
         .phases = &phases,

@@ -48,7 +48,10 @@ struct drbd_engine {
 };
 
 /* Returns the engine's state. The engine must have been initialized. */
-struct drbd_engine *drbd_get_engine(struct data_context *d);
+static inline struct drbd_engine *drbd_get_engine(struct data_context *d)
+{
+        return d->engine_state;
+}
 /* Returns the peer's name for messages, or "the other node" if no peer is configured. */
 const char *drbd_peer_name(const struct data_context *d);
 /* Returns true if DRBD is connected to the peer and the peer has an attached disk. */

@@ -60,11 +60,6 @@ static bool drbd_query_state(const struct drbd_setup *at, const char *resource, 
 /* Time for the peer to complete its promotion after this node has left the synchronous set. */
 #define PEER_PROMOTION_MS 10000
 
-static uint64_t peer_bit(const struct drbd_engine *drbd)
-{
-        return drbd->setup.peer == DATA_NO_NODE ? 0 : UINT64_C(1) << drbd->setup.peer;
-}
-
 static void track_exclusion(const struct data_context *d, struct drbd_engine *drbd)
 {
         if (d->desired.owner != drbd->setup.peer || (d->desired.set >> d->settings.self & 1) != 0)
@@ -234,7 +229,7 @@ static bool is_resuming_io(const struct data_context *d)
 
 static void report_peer_state(struct data_context *d, const struct drbd_engine *drbd)
 {
-        const uint64_t peer = peer_bit(drbd);
+        const uint64_t peer = UINT64_C(1) << drbd->setup.peer;
         const bool linked = drbd_is_peer_connected(drbd);
         struct data_replica_progress *f = &d->observed.replica[drbd->setup.peer];
 

@@ -1,6 +1,7 @@
 /* Parses the state of a DRBD device from the output of DRBD's programs and from /proc/drbd. */
 #include "resource/database/drbd/drbd.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <stdio.h>
@@ -54,13 +55,6 @@ static bool is_detaching(const char *name)
         return parse_disk_state(name) == DRBD_DISK_DETACHED && strcmp(name, "Diskless") != 0;
 }
 
-static enum drbd_disk_state parse_disk_field(const char *line, const char *key)
-{
-        char text[VALUE_SIZE];
-
-        return parse_disk_state(get_field_value(line, key, text));
-}
-
 static void parse_event_line(const char *line, struct drbd_state *s)
 {
         char text[VALUE_SIZE];
@@ -70,7 +64,7 @@ static void parse_event_line(const char *line, struct drbd_state *s)
                 s->primary = field_equals(line, "role", "Primary");
                 s->io_suspended = strstr(get_field_value(line, "suspended", text), "fencing") != NULL;
         } else if (strncmp(line, "exists device ", 14) == 0) {
-                s->disk = parse_disk_field(line, "disk");
+                s->disk = parse_disk_state(get_field_value(line, "disk", text));
                 s->detaching = is_detaching(get_field_value(line, "disk", text));
                 s->io_pending = strtoul(get_field_value(line, "lower-pending", text), NULL, 10) != 0;
         } else if (strncmp(line, "exists connection ", 18) == 0) {
@@ -80,7 +74,7 @@ static void parse_event_line(const char *line, struct drbd_state *s)
                                                                   : DRBD_CONNECTING;
                 s->peer_primary = field_equals(line, "role", "Primary");
         } else if (strncmp(line, "exists peer-device ", 19) == 0) {
-                s->peer_disk = parse_disk_field(line, "peer-disk");
+                s->peer_disk = parse_disk_state(get_field_value(line, "peer-disk", text));
                 s->out_of_sync_bytes = strtoull(get_field_value(line, "out-of-sync", text), NULL, 10) * 1024;
         }
 }
@@ -100,13 +94,9 @@ void drbd_state_parse_events(const char *text, struct drbd_state *ret_state)
  * counts as connected. */
 static enum drbd_connection_state parse_connection_state(const char *name)
 {
-        static const char *const seeking[] = {"Disconnecting", "Unconnected",    "Timeout",
-                                              "BrokenPipe",    "NetworkFailure", "ProtocolError",
-                                              "TearDown",      "WFConnection",   "WFReportParams"};
-
-        for (size_t i = 0; i < ARRAY_SIZE(seeking); i++)
-                if (strcmp(name, seeking[i]) == 0)
-                        return DRBD_CONNECTING;
+        if (TEXT_IS_ONE_OF(name, "Disconnecting", "Unconnected", "Timeout", "BrokenPipe", "NetworkFailure",
+                           "ProtocolError", "TearDown", "WFConnection", "WFReportParams"))
+                return DRBD_CONNECTING;
         return strcmp(name, "StandAlone") == 0 ? DRBD_STANDALONE : DRBD_CONNECTED;
 }
 

@@ -66,7 +66,7 @@ static void find_peer(const struct data_context *d, struct drbd_setup *setup)
 static bool write_resource_file(struct data_context *d, struct drbd_setup *setup,
                                 const struct drbd_resource_file *file)
 {
-        char text[DRBD_RESOURCE_FILE_MAX], there[DRBD_RESOURCE_FILE_MAX], path[DATA_PATH_SIZE];
+        char text[DRBD_RESOURCE_FILE_MAX], there[DRBD_RESOURCE_FILE_MAX];
         size_t n = drbd_resource_file_format(&d->settings, file, text);
 
         if (n == 0)
@@ -74,7 +74,7 @@ static bool write_resource_file(struct data_context *d, struct drbd_setup *setup
                         d,
                         "one of the paths %s, %s and %s contains a character that DRBD's configuration does not allow; use paths without special characters",
                         d->settings.disk, file->program, file->socket);
-        text_format(path, sizeof(path), RESOURCE_FILE_DIR "/%s.res", d->settings.resource);
+        const char *path = PATH_FORMAT(RESOURCE_FILE_DIR "/%s.res", d->settings.resource);
         ssize_t had = file_read(path, there, sizeof(there));
         if (had == (ssize_t)n && memcmp(text, there, n) == 0)
                 return true;
@@ -125,11 +125,10 @@ static bool write_config_files(struct data_context *d, struct drbd_setup *setup)
 {
         char secret[2 * SECRET_SIZE + 1];
         struct utsname host;
-        char program[DATA_PATH_SIZE + 16];
+        const char *program = PATH_FORMAT("%s/haven-drbd", data_program_directory());
 
         if (uname(&host) == -1)
                 return data_fail(d, "cannot generate the DRBD configuration: cannot read the host name");
-        snprintf(program, sizeof(program), "%s/haven-drbd", data_program_directory());
         derive_secret(&d->settings, secret);
         const struct drbd_resource_file file = {.version = detect_module_version(),
                                                 .host = host.nodename,

@@ -141,7 +141,7 @@ static void report_snapshot_failure(struct data_context *d, struct drbd_snapshot
  * among warnings. A snapshot without an origin is incomplete. */
 static void handle_snapshot_query_result(struct data_context *d, struct drbd_snapshot *k)
 {
-        if (!WIFEXITED(d->job.status) || WEXITSTATUS(d->job.status) != 0) {
+        if (d->job.status != 0) {
                 k->retry_at = data_now_ms() + RETRY_DELAY_MS;
                 report_snapshot_failure(d, k,
                                         d->job.output_tail[0]
@@ -281,7 +281,7 @@ void drbd_snapshot_handle_job_result(struct data_context *d, struct drbd_snapsho
                 return;
         }
         snapshot->size = 0;
-        if (WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0) {
+        if (d->job.status == 0) {
                 record_snapshot_created(d, snapshot);
                 return;
         }

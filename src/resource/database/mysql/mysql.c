@@ -156,7 +156,6 @@ static const struct data_role_phases phases = {
 };
 
 const struct data_engine data_engine = {
-        .name = "mysql",
         .sync_set_max = 2,
         .init = maria_init,
         .inspect = maria_inspect,

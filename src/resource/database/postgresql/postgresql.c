@@ -538,8 +538,7 @@ static const struct data_role_phases phases = {
         .follow = pg_follow,
 };
 
-const struct data_engine data_engine = {.name = "postgresql",
-                                        .log_directory = "pg_wal",
+const struct data_engine data_engine = {.log_directory = "pg_wal",
                                         .init = engine_init,
                                         .inspect = engine_inspect,
                                         .phases = &phases,

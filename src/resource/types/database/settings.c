@@ -86,38 +86,14 @@ static bool same_server(const struct config_resource *a, const struct config_res
                strcmp(x->programs, y->programs) == 0 && x->port == y->port;
 }
 
-const struct resource_type resource_type_postgresql = {
-        .name = "postgresql",
-        .settings = postgresql_settings,
-        .setting_count = ARRAY_SIZE(postgresql_settings),
-        .data_directory = data_directory,
-        .same_instance = same_instance,
-        .same_server = same_server,
-        .freeze = FREEZE_NOT_NEEDED,
-        .is_replicated = true,
-        .ignores_addresses = true,
-};
+#define DATABASE_TYPE(called, table)                                                                         \
+        {                                                                                                    \
+                .name = (called), .settings = (table), .setting_count = ARRAY_SIZE(table),                   \
+                .data_directory = data_directory, .same_instance = same_instance,                            \
+                .same_server = same_server, .freeze = FREEZE_NOT_NEEDED, .is_replicated = true,              \
+                .ignores_addresses = true,                                                                   \
+        }
 
-const struct resource_type resource_type_mariadb = {
-        .name = "mariadb",
-        .settings = mariadb_settings,
-        .setting_count = ARRAY_SIZE(mariadb_settings),
-        .data_directory = data_directory,
-        .same_instance = same_instance,
-        .same_server = same_server,
-        .freeze = FREEZE_NOT_NEEDED,
-        .is_replicated = true,
-        .ignores_addresses = true,
-};
-
-const struct resource_type resource_type_mysql = {
-        .name = "mysql",
-        .settings = mysql_settings,
-        .setting_count = ARRAY_SIZE(mysql_settings),
-        .data_directory = data_directory,
-        .same_instance = same_instance,
-        .same_server = same_server,
-        .freeze = FREEZE_NOT_NEEDED,
-        .is_replicated = true,
-        .ignores_addresses = true,
-};
+const struct resource_type resource_type_postgresql = DATABASE_TYPE("postgresql", postgresql_settings);
+const struct resource_type resource_type_mariadb = DATABASE_TYPE("mariadb", mariadb_settings);
+const struct resource_type resource_type_mysql = DATABASE_TYPE("mysql", mysql_settings);

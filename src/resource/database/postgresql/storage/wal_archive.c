@@ -189,7 +189,7 @@ static void handle_archive_command_result(struct data_context *d)
 
         if (d->side_job.pid != 0 || d->side_job.name == NULL)
                 return;
-        if (WIFEXITED(d->side_job.status) && WEXITSTATUS(d->side_job.status) == 0) {
+        if (d->side_job.status == 0) {
                 mark_archived(d, a->name);
                 if (unlink(path) == 0)
                         data_file_sync_parent_or_log(path); /* At worst, the file is archived twice. */
