@@ -8,8 +8,6 @@
 #include "resource/database/mysql_family/config/compatibility.h"
 #include "resource/database/mysql_family/config/validate.h"
 #include "resource/database/mysql_family/family.h"
-#include "resource/database/mysql_family/operations.h"
-#include "resource/database/mysql_family/sessions.h"
 
 #include "base/path.h"
 #include "base/text.h"

@@ -1,7 +1,6 @@
 /* Reads the variables, positions and replication state of the local MariaDB server, for mysql_family/inspect.c. */
 #include "resource/database/mariadb/replication/history.h"
 #include "resource/database/mysql_family/family.h"
-#include "resource/database/mysql_family/inspect.h"
 
 #include "base/text.h"
 

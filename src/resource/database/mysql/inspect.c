@@ -1,5 +1,4 @@
 /* Reads the variables, the GTID sets and the replication state of the local MySQL server, for maria_inspect(). */
-#include "resource/database/mysql_family/inspect.h"
 #include "resource/database/mysql/mysqld.h"
 
 #include "base/text.h"

@@ -1,8 +1,6 @@
 /* Entry points of haven-data's engine for MySQL 8.0 and 8.4. See engine.h and mysqld.h. */
 #include "resource/database/mysql/mysqld.h"
 #include "resource/database/mysql/table_scan.h"
-#include "resource/database/mysql_family/operations.h"
-#include "resource/database/mysql_family/sessions.h"
 
 #include "base/text.h"
 #include "resource/database/mysql_family/config/compatibility.h"

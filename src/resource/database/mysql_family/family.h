@@ -397,6 +397,8 @@ void maria_inspect(struct data_context *d);
 /* Returns the process that holds a server's exclusive lock on the files in `data`, or 0. Sets *ret_hidden if
  * that process is in another PID namespace. */
 pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden);
+/* Fills in `s` from the columns of SHOW REPLICA STATUS that MariaDB and MySQL have in common. */
+void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_slave_status *s);
 /* Counts the server threads that are waiting for disk space (disk_full.c). */
 void maria_count_disk_full_threads(struct data_context *d);
 /* Kills the server if its threads are still sleeping because of a full disk although space is available
@@ -526,6 +528,19 @@ bool maria_preserve_old_data(struct data_context *d);
 int maria_preserve_external_logs(const struct maria_config *c, const char *preserved);
 bool maria_preserve_relay_log(struct data_context *d);
 bool maria_is_relay_file(const char *file);
+
+/* The hang probe, and the client sessions that delay a promotion (sessions.c). */
+
+/* Implement probe(), kill_blocking_sessions() and end_client_sessions() of struct data_engine. */
+bool maria_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE]);
+unsigned maria_kill_blocking_sessions(struct data_context *d);
+unsigned maria_end_client_sessions(struct data_context *d);
+/* Copies the process ID, responsiveness and replication progress that maria_inspect() has just found to
+ * d->inspection. */
+void maria_report_inspection(struct data_context *d);
+
+/* The operations of `haven database` (operations.c). */
+extern const struct data_operations maria_operations;
 
 /* Scheduled events (scheduled_events.c). */
 /* Copies the status (enabled or disabled) of each scheduled event from the primary. Each row of `result`

@@ -1,6 +1,6 @@
 /* Inspects the local server in each loop iteration of haven-data: which process uses the data, its
  * role and position, and which replica acknowledges commits. */
-#include "resource/database/mysql_family/inspect.h"
+#include "resource/database/mysql_family/family.h"
 
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "resource/database/mysql_family/outside_run.h"
 #include "resource/database/mysql_family/saved_state.h"
-#include "resource/database/mysql_family/sessions.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,6 +1,5 @@
 /* Implements pause, resume, check, rebuild and adopt for MariaDB. Called by operation.c and replay_pause.c in
  * haven-data. */
-#include "resource/database/mysql_family/operations.h"
 #include "resource/database/mysql_family/config/validate.h"
 #include "resource/database/mysql_family/family.h"
 #include "resource/database/mysql_family/saved_state.h"
@@ -10,6 +9,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
+#include "resource/database/operation.h"
 #include "resource/database/replace_data.h"
 
 #include <errno.h>

@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/mysql_family/saved_state.h"
-#include "resource/database/mysql_family/sessions.h"
 #include "resource/database/package/unit.h"
 
 #include <errmsg.h>

@@ -1,9 +1,8 @@
 /* Probes the MariaDB server for hangs and errors, and disconnects clients that keep a replica from applying changes or
  * from being promoted. */
-#include "resource/database/mysql_family/sessions.h"
+#include "resource/database/mysql_family/family.h"
 
 #include "base/text.h"
-#include "resource/database/mysql_family/family.h"
 
 #include <errmsg.h>
 #include <errno.h>

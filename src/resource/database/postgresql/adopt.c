@@ -13,7 +13,6 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
-#include "resource/database/postgresql/environment.h"
 
 #include <dirent.h>
 #include <errno.h>

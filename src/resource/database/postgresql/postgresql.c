@@ -6,7 +6,6 @@
 #include "resource/database/postgresql/operations.h"
 #include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/replication/failover_slots.h"
-#include "resource/database/postgresql/sessions.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -648,6 +648,25 @@ PGconn *pg_connect_local(const struct data_context *d, const char *database, cha
  * checkpoint. */
 bool pg_has_no_user_objects(struct data_context *d);
 
+/* The hang probe, and the sessions that delay a promotion or a shutdown (sessions.c). */
+
+/* Implement probe(), kill_blocking_sessions() and end_client_sessions() of struct data_engine. */
+bool pg_probe_server(struct data_context *d, char error[static DATA_WARNING_SIZE]);
+unsigned pg_kill_blocking_sessions(struct data_context *d);
+unsigned pg_end_client_sessions(struct data_context *d);
+/* Returns true if the server is in recovery, even if it refuses connections. */
+bool pg_has_startup_process(struct data_context *d);
+/* Terminates the WAL senders of clients outside the cluster, which a shutdown would wait for. Called during a
+ * shutdown. */
+void pg_kill_external_wal_senders(struct data_context *d);
+
+/* The environment of PostgreSQL and of its archive and restore commands (environment.c). */
+
+/* Returns the variables to add to those of the unit (unit.h), or NULL. They are valid until the next call. */
+char *const *pg_build_environment(const struct data_context *d, bool for_postmaster);
+/* Creates the missing directories for sockets and statistics. The server reports those that stay missing. */
+void pg_create_runtime_directories(const struct data_context *d);
+
 /* The phases of the replica role (replication/replica.c). */
 enum data_step_result pg_demote(struct data_context *d);
 enum data_step_result pg_resynchronize(struct data_context *d);

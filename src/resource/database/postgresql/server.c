@@ -8,9 +8,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
-#include "resource/database/postgresql/environment.h"
 #include "resource/database/postgresql/replication/history_check.h"
-#include "resource/database/postgresql/sessions.h"
 #include "resource/database/postgresql/storage/layout.h"
 
 #include <errno.h>

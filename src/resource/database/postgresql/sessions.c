@@ -1,5 +1,5 @@
 /* Probes the PostgreSQL server for hangs and errors, and terminates the sessions that block replay or a shutdown. */
-#include "resource/database/postgresql/sessions.h"
+#include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/cleanup.h"
 #include "base/directory.h"
@@ -7,7 +7,6 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/hang_detection.h"
-#include "resource/database/postgresql/postgresql_internal.h"
 
 #include <dirent.h>
 #include <errno.h>

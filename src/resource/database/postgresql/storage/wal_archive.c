@@ -15,7 +15,6 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
-#include "resource/database/postgresql/environment.h"
 
 #include <dirent.h>
 #include <errno.h>
