@@ -154,9 +154,7 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         case DATA_OP_RESTART: return engine->check_restart(d, &unused);
         case DATA_OP_REBUILD: return data_mounts_forget(d) && engine->rebuild_begin(d, call->accept_loss);
         case DATA_OP_ADOPT:
-                if (!data_job_is_running(d))
-                        data_job_clear(
-                                d); /* The result of an earlier attempt says nothing about this data. */
+                data_job_clear(d); /* The result of an earlier attempt says nothing about this data. */
                 return true;
         default: return true;
         }

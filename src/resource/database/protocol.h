@@ -255,10 +255,9 @@ struct data_observed_state {
         /* Epoch in which the server is the primary, if any. The DRBD engine already reports the epoch while
          * it waits to be promoted. */
         struct epoch epoch;
-        struct epoch
-                /* Latest epoch in which the server stopped being the primary, or failed to become it. The
-                 * server is never promoted in that epoch again. */
-                left;
+        /* Latest epoch in which the server stopped being the primary, or failed to become it. The server is
+         * never promoted in that epoch again. */
+        struct epoch left;
         bool left_on_request; /* That epoch ended because systemd was asked to stop or restart the server. */
         enum data_replica_state data;
         bool full;    /* The disk is nearly full, so another node should be preferred. */

@@ -36,11 +36,9 @@ static struct {
         /* Until this time, a change of the primary or the epoch does not end the pause. The change may come
          * from a switchover to this node that has only been announced, and that the cluster will cancel. */
         uint64_t switchover_until;
-        bool runs,
-                /* `runs`: replication was running when the server was last inspected. `steady`: in addition,
-                 * the engine had nothing to do after that inspection, so haven cannot have stopped
-                 * replication itself. */
-                steady;
+        bool runs; /* Replication was running when the server was last inspected. */
+        /* In addition, the engine had nothing to do then, so haven cannot have stopped replication itself. */
+        bool steady;
 } pause_state;
 
 static const char *pause_file_path(const struct data_context *d, char path[static DATA_PATH_SIZE + 8])

@@ -140,9 +140,8 @@ bool drbd_generations_parse(const char *text, uint64_t ret_generation[static DRB
         for (size_t i = 0; i < DRBD_GENERATION_COUNT; i++) {
                 if (strspn(text, "0123456789ABCDEFabcdef") != 16 || text[16] != ':')
                         return false;
-                ret_generation[i] =
-                        /* Ignore the lowest bit, which only shows that the device was primary. */
-                        strtoull(text, &end, 16) & ~UINT64_C(1);
+                /* Ignore the lowest bit, which only shows that the device was primary. */
+                ret_generation[i] = strtoull(text, &end, 16) & ~UINT64_C(1);
                 text = end + 1;
         }
         return true;

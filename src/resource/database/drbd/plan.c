@@ -110,10 +110,9 @@ static struct drbd_plan plan_for_replica(const struct drbd_state *s, const struc
 {
         if (s->primary)
                 return plan_demotion(s, desired);
-        if (s->disk ==
-            /* Take the device down. Bringing it up again attaches the disk, which is the only way to undo
-             * DRBD_ACTION_DETACH. */
-            DRBD_DISK_DETACHED)
+        /* Take the device down. Bringing it up again attaches the disk, which is the only way to undo
+         * DRBD_ACTION_DETACH. */
+        if (s->disk == DRBD_DISK_DETACHED)
                 return plan_action(DRBD_ACTION_DOWN);
         if (desired->stay_disconnected && s->connection != DRBD_STANDALONE)
                 return plan_action(DRBD_ACTION_DISCONNECT);

@@ -10,9 +10,7 @@
 #include <errno.h>
 #include <string.h>
 
-#define MAGIC                                                                                                \
-        "\xfe"                                                                                               \
-        "bin"
+#define MAGIC               "\376bin"
 #define EVENT_HEADER_SIZE   19
 #define EVENT_TYPE_OFFSET   4
 #define EVENT_LENGTH_OFFSET 9

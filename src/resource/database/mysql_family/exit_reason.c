@@ -71,8 +71,8 @@ void maria_explain_exit(struct data_context *d, char why[static DATA_TEXT_SIZE])
 
                         line[strcspn(line, "\r\n")] = '\0';
                         text_copy(last, sizeof(last), line);
-                        if (strstr(line, " as process ") !=
-                            NULL) { /* The preceding lines belong to an earlier start. */
+                        /* The lines before this one belong to an earlier start. */
+                        if (strstr(line, " as process ") != NULL) {
                                 first[0] = '\0';
                                 m->damaged = m->keep_unacked = false;
                         }

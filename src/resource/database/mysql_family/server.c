@@ -406,9 +406,8 @@ bool maria_unlock_writes(struct data_context *d)
         return false;
 }
 
-/* read_only stops ordinary
- * clients, and the global read lock also stops the many accounts that may bypass read_only. Both have to wait
- * for running statements, so long statements are killed first. */
+/* read_only stops ordinary clients, and the global read lock also stops the many accounts that may bypass
+ * read_only. Both have to wait for running statements, so long statements are killed first. */
 bool maria_block_writes(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -268,10 +268,8 @@ struct pg_engine {
         /* Position at which the local WAL diverges from the primary's; UINT64_MAX if it does not, 0 if
          * unknown. */
         uint64_t divergence_lsn;
-        uint64_t stuck_lsn,
-                /* The WAL position at which replay is stuck although more WAL has been received, and the time
-                 * at which it got stuck. */
-                stuck_since;
+        /* The WAL position at which replay is stuck although more WAL has been received, and since when. */
+        uint64_t stuck_lsn, stuck_since;
         /* The primary to which `divergence_lsn`, `diverged` and `redundant` refer. */
         uint8_t compared_primary;
 

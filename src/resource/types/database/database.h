@@ -26,10 +26,9 @@ struct replica_view {
 
 /* What the database resource on this node needs to know about the cluster's plans for placing its group. */
 struct replica_placement {
-        struct epoch
-                /* If a switchover to this node is in progress and the old primary is still serving, the epoch
-                 * in which this node will take over. Otherwise zero. */
-                switchover;
+        /* If a switchover to this node is in progress and the old primary is still serving, the epoch in
+         * which this node will take over. Otherwise zero. */
+        struct epoch switchover;
         /* True if the group could run on another node without any restriction. This is computed only during a
          * switchover to this node or while the local server is unresponsive, and is false at other times. */
         bool has_alternative;

@@ -276,10 +276,8 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
         detect_table_differences(d);
         if (m->clone_reason[0] != '\0' && m->peer[d->desired.owner].is_primary)
                 return maria_clone_from_primary(d, m->clone_reason);
-        if (m->clone_reason[0] != '\0' &&
-            /* Do not replace the data before the new primary is promoted, because this data may still be the
-             * best available. */
-            !s->io_running)
+        /* Until the new primary has been promoted, this data may still be the best available. */
+        if (m->clone_reason[0] != '\0' && !s->io_running)
                 return maria_wait_for_promotion(d);
         maria_account_name(&d->settings, m->use_semisync ? MARIA_SYNC_USER_PREFIX : MARIA_ASYNC_USER_PREFIX,
                            d->settings.self, user);

@@ -426,10 +426,8 @@ static enum pg_compare_result compare_histories(struct data_context *d, PGconn *
                 comparison = compare_wal(d, ours, from, segment_size);
         if (comparison == PG_COMPARE_CAN_STREAM && is_replay_stuck(d) && primary_ran_unmanaged(d))
                 comparison = PG_COMPARE_TIMELINE_CONFLICT;
-        if (comparison == PG_COMPARE_WAL_REMOVED &&
-            /* The replica may still have the needed WAL itself, so wait until it has replayed all of its
-             * own. */
-            !pg->state.waiting_for_wal) {
+        /* The replica may still have the needed WAL itself, so wait until it has replayed all of its own. */
+        if (comparison == PG_COMPARE_WAL_REMOVED && !pg->state.waiting_for_wal) {
                 data_set_status(d, "replaying the local WAL");
                 return PG_COMPARE_NOT_READY;
         }

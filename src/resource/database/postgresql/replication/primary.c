@@ -302,11 +302,8 @@ static void run_post_promotion_tasks(struct data_context *d)
                 pg_slots_maintain(d);
                 pg->post_promotion_done = create_replication_role(d);
                 (void)read_replication_role(d, pg->role_digest);
-                pg_start_checkpoint(
-                        d,
-                        /* The checkpoint writes the new timeline to the control file, where pg_rewind on
-                         * other nodes reads it. */
-                        false);
+                /* The checkpoint writes the new timeline to the control file, where pg_rewind reads it. */
+                pg_start_checkpoint(d, false);
         } else if (pg->post_promotion_done) {
                 repair_replication_role(d);
         }

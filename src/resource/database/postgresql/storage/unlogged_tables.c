@@ -88,10 +88,8 @@ void pg_unlogged_update_warning(struct data_context *d)
 
         if (began < u->scan_due || pg_for_each_database(d, scan_database, &s) != 0)
                 return;
-        u->scan_due =
-                /* Wait 100 times as long as the scan took, so that scanning many files uses at most 1% of a
-                 * CPU. */
-                began + 100 * (data_now_ms() - began);
+        /* Wait 100 times as long as the scan took, so that scanning many files uses at most 1% of a CPU. */
+        u->scan_due = began + 100 * (data_now_ms() - began);
         if (s.digest == u->digest && began < u->names_due)
                 return;
         /* Query once more after a change, because the transaction that created a table may not have committed
