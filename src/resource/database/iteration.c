@@ -16,7 +16,6 @@
 #include "resource/database/process.h"
 #include "resource/database/role.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>

@@ -6,7 +6,6 @@
 #include "base/clock.h"
 #include "base/parse.h"
 #include "base/path.h"
-#include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/package/unit.h"
 

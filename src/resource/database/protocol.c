@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 
 static const char *const goal_names[DATA_GOAL_COUNT] = {"down", "follow", "lead"};

@@ -1,7 +1,6 @@
 /* The engine-independent steps of replacing a replica's data (replace_data.h). */
 #include "resource/database/replace_data.h"
 
-#include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/role.h"
 

@@ -13,7 +13,6 @@
 #include "resource/database/error_text.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 #define REASON_SIZE 128

@@ -6,7 +6,6 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/iteration.h"
-#include "resource/database/process.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -11,7 +11,6 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <time.h>
-#include <unistd.h>
 
 #define RETRY_DELAY_NS 200000000L
 /* Number of attempts to get a reply to fence-peer, which take ten minutes in total. If this program then

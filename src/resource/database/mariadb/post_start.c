@@ -9,8 +9,6 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
-#include <string.h>
-
 static bool check_write(struct data_context *d, int r)
 {
         struct maria_engine *m = maria_get_engine(d);

@@ -5,7 +5,6 @@
  * is missing or damaged. The scratch server has no TCP port, and only the database user can reach its socket. */
 #include "resource/database/mysql/mysqld.h"
 
-#include "base/file.h"
 #include "base/text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/mysql_family/directory.h"

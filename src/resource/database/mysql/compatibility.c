@@ -3,7 +3,6 @@
 #include "resource/database/mysql/mysqld.h"
 #include "resource/database/mysql/persisted.h"
 #include "resource/database/mysql/table_scan.h"
-#include "resource/database/mysql_family/config/network.h"
 #include "resource/database/mysql_family/config/validate.h"
 
 #include "base/parse.h"

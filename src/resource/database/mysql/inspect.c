@@ -4,9 +4,6 @@
 #include "base/text.h"
 #include "resource/database/replace_data.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 struct gtid_set mysqld_position_of(const struct mysqld_gtids *s)
 {
         return (struct gtid_set){.count = 1, .entry[0].sequence = mysqld_gtids_size(s)};

@@ -6,7 +6,6 @@
 #include "resource/database/mysql_family/config/compatibility.h"
 
 #include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define SESSION_SQL                                                                                                       \

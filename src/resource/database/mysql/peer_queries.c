@@ -5,7 +5,6 @@
 
 #include "base/text.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* A replica can apply a transaction while its commit is still waiting on the primary. The transaction then moves from

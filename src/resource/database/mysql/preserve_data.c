@@ -5,7 +5,6 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
 
 #include <stdlib.h>

@@ -3,7 +3,6 @@
 #include "resource/database/mysql_family/saved_state.h"
 
 #include "base/text.h"
-#include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/replace_data.h"
 

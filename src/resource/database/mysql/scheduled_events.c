@@ -11,7 +11,6 @@
 #include "base/text.h"
 
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define DISABLED_EVENTS_FILE "disabled-events" /* In MARIA_PRIVATE_DIR; has no newline. */

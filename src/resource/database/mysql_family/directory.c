@@ -11,7 +11,6 @@
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #define OPEN_DIRECTORIES_MAX 16 /* Directories that nftw() keeps open at once. */
 

@@ -4,9 +4,7 @@
 #include "resource/database/mysql_family/family.h"
 #include "resource/database/mysql_family/saved_state.h"
 
-#include "base/file.h"
 #include "base/path.h"
-#include "base/text.h"
 #include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/operation.h"

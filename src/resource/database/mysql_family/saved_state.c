@@ -10,9 +10,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define UNKNOWN_BOOT_ID  "unknown"

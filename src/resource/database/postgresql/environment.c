@@ -1,7 +1,6 @@
 /* What Debian's pg_ctlcluster provides for a server: the variables of the file `environment` beside
  * postgresql.conf, and the directories that a reboot removes. */
 #include "resource/database/postgresql/config/settings.h"
-#include "resource/database/postgresql/postgresql_internal.h"
 
 #include "base/parse.h"
 #include "base/text.h"

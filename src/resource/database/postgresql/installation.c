@@ -5,7 +5,6 @@
 #include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
-#include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/proc.h"
@@ -20,7 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 

@@ -5,8 +5,6 @@
 #include "resource/database/postgresql/replication/apply_delay.h"
 #include "resource/database/postgresql/replication/history_check.h"
 
-#include "base/text.h"
-
 #include <string.h>
 
 /* The processes of a server do not notice a new primary_conninfo at the same moment, so a position counts as

@@ -4,7 +4,6 @@
 #include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
@@ -251,7 +250,7 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         enum data_step_result step = data_server_await_unit(d);
-        bool spooled;
+        bool spooled = false;
 
         if (step != DATA_STEP_NEXT)
                 return step;

@@ -13,7 +13,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define INFINITE_TIMEOUT_MS      INT32_MAX
 #define FIRST_CONNECT_TIMEOUT_MS 2000 /* Timeout of the probe's first connection attempt. */

@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "resource/unit/protocol.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

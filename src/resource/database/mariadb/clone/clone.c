@@ -17,7 +17,6 @@
 #include "resource/database/keep_data.h"
 #include "resource/database/replace_data.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

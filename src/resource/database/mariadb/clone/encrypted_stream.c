@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #define ENCRYPTED_CHUNK_SIZE  (STREAM_CHUNK_SIZE + crypto_secretstream_xchacha20poly1305_ABYTES)
 #define ERROR_SERVER_SHUTDOWN 1053 /* MariaDB's error "server shutdown in progress". */

@@ -6,7 +6,6 @@
 
 #include "base/parse.h"
 #include "base/text.h"
-#include "resource/database/error_text.h"
 #include "resource/database/replace_data.h"
 
 #include <string.h>

@@ -12,7 +12,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 /* Returns true if an entry of bind_address includes `ip`. Names are resolved as the server resolves them,
  * because binding to an address twice would keep the server from starting. */

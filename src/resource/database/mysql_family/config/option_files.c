@@ -11,7 +11,6 @@
 #include "resource/database/package/unit.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>

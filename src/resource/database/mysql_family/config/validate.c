@@ -15,8 +15,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 #define VALIDATION_TIMEOUT    span_s(30)
 #define PLUGIN_TABLE_SIZE_MAX (256 << 10)

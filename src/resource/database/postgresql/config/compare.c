@@ -4,7 +4,6 @@
 
 #include "base/text.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* Time until the configuration is compared with the primary's again, if the last comparison found no

@@ -8,8 +8,6 @@
 
 #include "base/text.h"
 
-#include <string.h>
-
 /* Matches the values of synchronous_commit and fsync with which a failover can lose commits. PostgreSQL
  * accepts any unique prefix of a Boolean value. */
 #define UNSAFE_VALUES_REGEX "'^(off?|f|fa|fal|fals|false|no?|0|local|remote_write)$'"

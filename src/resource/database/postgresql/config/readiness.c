@@ -6,10 +6,7 @@
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define FILE_CHECK_INTERVAL_MS 1000
 #define TLS_CHECK_INTERVAL_MS  30000

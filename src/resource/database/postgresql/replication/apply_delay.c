@@ -5,7 +5,6 @@
 #include "base/text.h"
 #include "resource/database/postgresql/config/settings.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 const char *pg_format_apply_delay(const struct data_context *d, char to[static PG_DELAY_TEXT_SIZE])

@@ -4,12 +4,10 @@
 
 #include "base/cleanup.h"
 #include "base/directory.h"
-#include "base/file.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/postgresql/replication/history_check.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -3,8 +3,7 @@
 #include "resource/database/postgresql/replication/history_check.h"
 
 #include "base/file.h"
-#include "base/text.h"
-#include "resource/database/postgresql/config/settings.h"
+#include "resource/database/postgresql/postgresql_internal.h"
 
 #include <signal.h>
 #include <string.h>

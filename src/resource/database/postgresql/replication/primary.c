@@ -2,15 +2,11 @@
  * haven-core requests. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#include "base/log.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/error_text.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* Commits begin to wait for a replica that is becoming synchronous only when it lags by less than this many

@@ -7,14 +7,12 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/database/disk_space.h"
-#include "resource/database/error_text.h"
 #include "resource/database/keep_data.h"
 #include "resource/database/replace_data.h"
 
 #include <glob.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #define REMOVE_JOB "remove"
 

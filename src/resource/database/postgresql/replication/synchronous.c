@@ -17,7 +17,6 @@
  * read the new slots too. */
 #include "resource/database/postgresql/postgresql_internal.h"
 
-#include "base/log.h"
 #include "base/parse.h"
 #include "base/text.h"
 
