@@ -48,9 +48,9 @@ const struct directive *directive_peek(const struct directive *in, const char *k
         return d;
 }
 
-struct directive *directive_lookup_next(struct directive *d, const char *keyword)
+struct directive *directive_lookup_next(const struct directive *d)
 {
-        return find_and_mark_used(d->next, keyword);
+        return find_and_mark_used(d->next, directive_word(d, 0));
 }
 
 const char *directive_word(const struct directive *d, size_t i)

@@ -23,8 +23,8 @@ struct directive *directive_new(struct import *im, struct directive *in, struct 
 struct directive *directive_lookup(struct directive *in, const char *keyword);
 /* Like directive_lookup(), but does not mark the directive. */
 const struct directive *directive_peek(const struct directive *in, const char *keyword);
-/* Like directive_lookup(), but searches the directives that follow `d` in its block. */
-struct directive *directive_lookup_next(struct directive *d, const char *keyword);
+/* Like directive_lookup(), but returns the next directive in the block of `d` that has the same keyword. */
+struct directive *directive_lookup_next(const struct directive *d);
 /* Returns the words after the keyword, separated by spaces, or "" if there are none. */
 const char *directive_join_args(struct import *im, const struct directive *d);
 /* Returns word number `i`, or "" if there is no such word. */

@@ -85,7 +85,7 @@ void import_item_signature(struct arena_string *to, const struct import_item *in
 struct import_item *import_find_item(const struct import_item *in, const char *word)
 {
         for (struct import_item *i = in->first; i; i = i->next)
-                if (i->keyword && strcmp(i->keyword, word) == 0)
+                if (strcmp(i->keyword, word) == 0)
                         return i;
         return NULL;
 }
@@ -298,10 +298,9 @@ struct import_item *import_add_node(struct import *im, const char *name, const c
         struct ip parsed;
         bool is_known = known && ip_parse(known, &parsed) == 0;
         const struct ip *ip = is_known ? &parsed : import_resolve_host(im, name);
-        char text[IP_TEXT_SIZE];
 
         if (ip) {
-                import_append_value(im, node, "address", ip_format(ip, text));
+                import_append_value(im, node, "address", import_format_ip(im, ip));
                 return node;
         }
         struct import_item *i =

@@ -23,9 +23,9 @@ struct input_location {
         int line; /* 0 means the whole file */
 };
 
-/* A section, a setting or a comment of the generated haven.conf. */
+/* A section or a setting of the generated haven.conf. */
 struct import_item {
-        const char *keyword;        /* keyword; NULL for a standalone comment */
+        const char *keyword;
         const char *title;          /* section title, or NULL */
         const char *comment;        /* comment lines before the item, without '#', or NULL */
         const char *inline_comment; /* comment on the same line as the item, or NULL */
@@ -133,6 +133,7 @@ char *import_read_fd(struct import *im, int fd, const char *name);
 /* Returns the address of the host `name` according to /etc/hosts or this machine's interfaces, or NULL if it
  * is unknown. */
 const struct ip *import_resolve_host(const struct import *im, const char *name);
+const char *import_format_ip(struct import *im, const struct ip *ip);
 /* Converts a netmask to a prefix length, such as "24" for 255.255.255.0. Any other text is returned
  * unchanged. */
 const char *import_netmask_to_prefix(struct import *im, const char *text);

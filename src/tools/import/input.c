@@ -1,4 +1,5 @@
-/* Reads the inputs of an import. */
+/* Reads the input files of `haven import`, whose encoding and line endings it normalizes, and this machine's
+ * network configuration. */
 #include "tools/import/import.h"
 
 #include "base/cleanup.h"
@@ -16,8 +17,6 @@
 #include <unistd.h>
 
 /* --- Files --- */
-
-/* Reads the input files of `haven import`, and normalizes their encoding and line endings. */
 
 static int line_number_at(const char *bytes, const char *at)
 {
@@ -87,14 +86,12 @@ char *import_read_file(struct import *im, const char *path)
         if (strcmp(path, "-") == 0)
                 return import_read_fd(im, STDIN_FILENO, "standard input");
         /* O_NONBLOCK keeps a FIFO without a writer from blocking the open. */
-        int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) {
                 import_reject_input(im, (struct input_location){path, 0}, "%s", strerror(errno));
                 return NULL;
         }
-        char *text = import_read_fd(im, fd, path);
-        close(fd);
-        return text;
+        return import_read_fd(im, fd, path);
 }
 
 /* --- This machine --- */
@@ -189,6 +186,13 @@ const struct machine_address *import_find_local_network(const struct import *im,
                     ip_same_network(&a->ip, ip, a->prefix_length))
                         return a;
         return NULL;
+}
+
+const char *import_format_ip(struct import *im, const struct ip *ip)
+{
+        char text[IP_TEXT_SIZE];
+
+        return arena_strdup(&im->arena, ip_format(ip, text));
 }
 
 const char *import_netmask_to_prefix(struct import *im, const char *text)

@@ -21,8 +21,6 @@ struct ldirectord_importer {
         /* the `pool` sections generated for this virtual service; real servers with the same forwarding
          * method and health checks share one */
         struct arena_map pools;
-        /* the virtual service's port; "" if a firewall mark identifies the service instead */
-        const char *port;
 };
 
 static const char *const forward_method_names[] = {
@@ -37,12 +35,11 @@ static void on_warning(void *user, int line, const char *text)
 
 static const char *format_endpoint(struct import *im, const struct ip *ip, uint16_t port)
 {
-        char text[IP_TEXT_SIZE];
+        const char *text = import_format_ip(im, ip);
         bool six = ip->family == AF_INET6;
 
-        ip_format(ip, text);
         if (!port)
-                return arena_format(&im->arena, "%s", text);
+                return text;
         return arena_format(&im->arena, "%s%s%s:%u", six ? "[" : "", text, six ? "]" : "", port);
 }
 
@@ -86,10 +83,9 @@ static void convert_check(struct ldirectord_importer *l, struct import_item *in,
         struct import_item *check = import_add_section(im, in, "check", kind);
         struct config_check plain = {0};
         const struct config_setting *setting;
-        char address[IP_TEXT_SIZE];
+        const char *address = import_format_ip(im, &s->ip);
 
         config_check_init(&plain, c->type);
-        ip_format(&s->ip, address);
         for (size_t i = 0; (setting = schema_next_setting("check", kind, &i));) {
                 char *text = config_format_setting(setting, &(struct setting_target){.object = (void *)c}),
                      *usual = config_format_setting(setting, &(struct setting_target){.object = &plain});
@@ -169,12 +165,8 @@ static void convert_real_server(struct ldirectord_importer *l, struct import_ite
                                 const struct ldirectord_server *s)
 {
         struct import_item *pool = find_or_add_pool(l, s);
-        const struct import_item *named = import_find_item(virtual, "pool");
-        bool known = false;
 
-        for (const struct item_value *v = named ? named->value : NULL; v; v = v->next)
-                known |= strcmp(v->text, pool->title) == 0;
-        if (!known)
+        if (!import_has_value(virtual, "pool", pool->title))
                 import_append_value(l->im, virtual, "pool", pool->title);
         struct import_item *real = import_add_section(
                 l->im, pool, "real",

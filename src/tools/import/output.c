@@ -116,7 +116,7 @@ static bool print_one_line_section(const struct import_item *i, FILE *to, int de
         size_t size = 0;
 
         for (const struct import_item *c = i->first; c; c = c->next)
-                if (c->is_section || c->comment || c->inline_comment || !c->keyword)
+                if (c->is_section || c->comment || c->inline_comment)
                         return false;
         FILE *line = memory_stream_open(&text, &size);
         print_section_header(i, line);
@@ -146,12 +146,10 @@ static void print_items(struct config_printer *p, struct import_item *in, int de
         for (struct import_item *i = in->first; i; i = i->next) {
                 int begun = p->line;
                 if (depth == 0 && i != in->first &&
-                    (was_long || i->comment || !i->keyword || strcmp(i->keyword, "group") == 0))
+                    (was_long || i->comment || strcmp(i->keyword, "group") == 0))
                         print_newline(p);
                 print_comment(p, i->comment, depth);
                 i->line = p->line;
-                if (!i->keyword)
-                        continue;
                 fprintf(p->to, "%*s", 4 * depth, "");
                 if (!i->is_section) {
                         print_setting(i, p->to);

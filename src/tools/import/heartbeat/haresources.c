@@ -8,7 +8,6 @@
 
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -219,7 +218,6 @@ static bool is_writable_disk(const char *device, char *const *part, int parts)
  * Returns false otherwise, and also for DRBD, which has its own protection against concurrent mounts. */
 static bool convert_filesystem(struct haresources_line *l, char *const *part, int parts)
 {
-        static const char *const needless[] = {"nofail", "noauto", "auto", "defaults", "rw"};
         struct import *im = l->importer->im;
         struct arena_string options = {.arena = &im->arena};
         const char *device = parts < 3 ? NULL : resolve_disk_path(im, part[1]);
@@ -231,13 +229,9 @@ static bool convert_filesystem(struct haresources_line *l, char *const *part, in
         import_set_value(im, f, "device", "%s", device);
         if (parts > 3 && *part[3])
                 import_set_value(im, f, "type", "%s", part[3]);
-        for (char *w = parts > 4 ? strtok_r(part[4], ",", &save) : NULL; w; w = strtok_r(NULL, ",", &save)) {
-                bool is_needless = false;
-                for (size_t i = 0; i < ARRAY_SIZE(needless); i++)
-                        is_needless |= strcmp(w, needless[i]) == 0;
-                if (!is_needless)
+        for (char *w = parts > 4 ? strtok_r(part[4], ",", &save) : NULL; w; w = strtok_r(NULL, ",", &save))
+                if (!TEXT_IS_ONE_OF(w, "nofail", "noauto", "auto", "defaults", "rw"))
                         arena_string_append(&options, "%s%s", options.text ? "," : "", w);
-        }
         if (options.text)
                 import_set_value(im, f, "options", "%s", options.text);
         for (int i = 5; i < parts; i++)

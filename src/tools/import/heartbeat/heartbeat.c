@@ -60,7 +60,7 @@ static void collect_links(struct hb_link_list *links)
 
         for (size_t i = 0; i < ARRAY_SIZE(words); i++)
                 for (struct directive *d = directive_lookup(links->importer->conf, words[i]); d;
-                     d = directive_lookup_next(d, words[i])) {
+                     d = directive_lookup_next(d)) {
                         bool is_list = i == 1, is_peer = i % 3 == 0;
                         for (size_t w = 1; w < (is_list ? d->count : 2); w++) {
                                 struct hb_link *found =
@@ -80,13 +80,11 @@ static void collect_links(struct hb_link_list *links)
                 }
 }
 
-static const char *find_interface_address(const struct import *im, const char *device)
+static const char *find_interface_address(struct import *im, const char *device)
 {
-        char text[IP_TEXT_SIZE];
-
         for (const struct machine_address *a = im->machine.address; a; a = a->next)
                 if (strcmp(a->device, device) == 0)
-                        return arena_format((struct arena *)&im->arena, "%s", ip_format(&a->ip, text));
+                        return import_format_ip(im, &a->ip);
         return NULL;
 }
 
@@ -95,7 +93,6 @@ static const char *find_interface_address(const struct import *im, const char *d
  * that are still unknown are looked up in /etc/hosts. */
 static void resolve_link_addresses(struct heartbeat_importer *h, struct hb_link *link, bool is_first)
 {
-        char text[IP_TEXT_SIZE];
         int here = -1;
 
         for (int n = 0; n < h->node_count; n++)
@@ -111,7 +108,7 @@ static void resolve_link_addresses(struct heartbeat_importer *h, struct hb_link 
                         link->address[n] ? NULL : arena_map_get(&h->im->machine.hosts, h->node[n]);
                 if (!ip)
                         continue;
-                link->address[n] = arena_format(&h->im->arena, "%s", ip_format(ip, text));
+                link->address[n] = import_format_ip(h->im, ip);
                 const struct machine_address *network = import_find_local_network(h->im, ip);
                 if (on_device && (!network || strcmp(network->device, link->device) != 0))
                         import_add_remark(
@@ -134,8 +131,7 @@ static void convert_serial_links(struct heartbeat_importer *h)
 {
         const struct directive *baud = directive_lookup(h->conf, "baud");
 
-        for (struct directive *d = directive_lookup(h->conf, "serial"); d;
-             d = directive_lookup_next(d, "serial"))
+        for (struct directive *d = directive_lookup(h->conf, "serial"); d; d = directive_lookup_next(d))
                 for (size_t w = 1; w < d->count; w++)
                         for (int n = 0; n < h->node_count; n++)
                                 import_append_value(h->im, h->node_item[n], "serial",
@@ -319,7 +315,7 @@ static void convert_timing(struct heartbeat_importer *h, struct import_item *clu
 
 static void collect_nodes(struct heartbeat_importer *h)
 {
-        for (struct directive *d = directive_lookup(h->conf, "node"); d; d = directive_lookup_next(d, "node"))
+        for (struct directive *d = directive_lookup(h->conf, "node"); d; d = directive_lookup_next(d))
                 for (size_t w = 1; w < d->count; w++) {
                         char *name = arena_strdup(&h->im->arena, d->word[w]);
                         for (char *c = name; *c; c++)
@@ -356,8 +352,7 @@ static void convert_ping_targets(struct heartbeat_importer *h)
         struct import_item *arbiter = NULL;
         bool ipfail = false;
 
-        for (struct directive *d = directive_lookup(h->conf, "respawn"); d;
-             d = directive_lookup_next(d, "respawn")) {
+        for (struct directive *d = directive_lookup(h->conf, "respawn"); d; d = directive_lookup_next(d)) {
                 const char *program = strrchr(directive_word(d, 2), '/');
                 if (program && strcmp(program, "/ipfail") == 0) {
                         ipfail = true;
@@ -375,7 +370,7 @@ static void convert_ping_targets(struct heartbeat_importer *h)
                        : "";
         for (size_t i = 0; i < ARRAY_SIZE(words); i++)
                 for (struct directive *d = directive_lookup(h->conf, words[i]); d;
-                     d = directive_lookup_next(d, words[i]))
+                     d = directive_lookup_next(d))
                         for (size_t w = 1 + (i == 2); w < d->count; w++) {
                                 if (h->node_count % 2)
                                         import_add_remark(im, REMARK_CHANGED, d->location, NULL,

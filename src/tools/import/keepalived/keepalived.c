@@ -57,7 +57,7 @@ static void refuse_excess_instances(struct import *im, struct directive *conf)
         struct directive *d = directive_lookup(conf, "vrrp_instance");
 
         for (int i = 0; d && i < VRRP_INSTANCES_MAX; i++)
-                d = directive_lookup_next(d, "vrrp_instance");
+                d = directive_lookup_next(d);
         if (d)
                 import_reject_input(
                         im, d->location,

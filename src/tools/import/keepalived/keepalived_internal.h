@@ -41,9 +41,8 @@ struct ka_group {
         /* for each node, the sum of the absolute weights that do not move the group as checks without a penalty */
         int penalized_weight_sum[KA_NODES_MAX];
         bool preempts[KA_NODES_MAX]; /* the node takes the virtual IPs from a master with a lower priority */
-        /* True if a tracked script, process or interface has a `weight`, and so changes the VRRP priority.
-         * `weight_location` is the input line of the first such entry. */
-        bool has_weights;
+        /* the input line of the first tracked script, process or interface that has a `weight`, and so changes
+         * the VRRP priority; `file` is NULL if there is none */
         struct input_location weight_location;
         /* True if the VRRP priorities must be written to the group's `preference` setting. Listing the nodes
          * in priority order is not enough if weights or notify scripts depend on the actual numbers. */

@@ -1,4 +1,4 @@
-/* The tokenizer and parser for keepalived.conf, used by the keepalived importer. See parser.h. */
+/* The tokenizer and parser for keepalived.conf, used by the keepalived importer. */
 #include "tools/import/keepalived/keepalived_internal.h"
 
 #include "base/parse.h"
@@ -30,7 +30,6 @@ struct ka_parser {
         char *word_buffer; /* scratch buffer for the word being parsed; large enough for the whole line */
         size_t word_buffer_size;
         const char **word; /* the words of the current line */
-        size_t word_size;
 };
 
 static void parse_file(struct ka_parser *parser, const char *path);

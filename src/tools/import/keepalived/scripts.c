@@ -118,7 +118,7 @@ void ka_convert_script_user(struct keepalived_importer *k, int node, struct dire
 
 /* --- Notification --- */
 
-/* Imports keepalived's notify scripts, virtual routes and rules. Called from keepalived.c. */
+/* Imports keepalived's notify scripts, virtual routes and rules. */
 
 /* Shell commands to run when a node becomes master, and when it stops being master. */
 struct start_stop_commands {

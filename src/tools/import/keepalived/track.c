@@ -118,7 +118,6 @@ struct tracked_item {
         const char *name;
         /* per node: the vrrp_script or vrrp_track_process block, or the entry in track_interface */
         struct directive *definition[KA_NODES_MAX];
-        bool is_tracked[KA_NODES_MAX];
         /* per node: the groups that track this script, process or interface, and their number */
         struct tracking_group {
                 struct ka_group *group;
@@ -168,18 +167,18 @@ static const char *parse_process_running_test(struct import *im, const char *com
 }
 
 /* Recognizes "</dev/tcp/127.0.0.1/80", the bash idiom for testing whether a port accepts connections, and
- * adds a TCP check for it. */
-static bool convert_dev_tcp_test(struct import *im, struct import_item *in, const char *command,
-                                 struct import_item **ret_check)
+ * adds a TCP check for it. Returns the check, or NULL for any other command. */
+static struct import_item *convert_dev_tcp_test(struct import *im, struct import_item *in,
+                                                const char *command)
 {
         char host[64], port[8], more;
 
         if (sscanf(command, " < /dev/tcp/%63[^/ ]/%7[0-9]%c", host, port, &more) != 2)
-                return false;
-        *ret_check = import_add_section(im, in, "check", "tcp");
-        import_set_value(im, *ret_check, "address", "%s", host);
-        import_set_value(im, *ret_check, "port", "%s", port);
-        return true;
+                return NULL;
+        struct import_item *check = import_add_section(im, in, "check", "tcp");
+        import_set_value(im, check, "address", "%s", host);
+        import_set_value(im, check, "port", "%s", port);
+        return check;
 }
 
 static void convert_check_timing(struct keepalived_importer *k, struct import_item *check,
@@ -209,8 +208,8 @@ static void convert_track_script(struct keepalived_importer *k, int node, struct
                 strcmp(ka_get_script_account(k, node, directive_lookup(d, "user"), 1).user, "root") == 0;
         const char *command = script ? directive_word(script, 1) : "",
                    *program = parse_process_running_test(k->im, command, as_root);
-        struct import_item *check = NULL;
-        bool is_port = convert_dev_tcp_test(k->im, in, command, &check);
+        struct import_item *check = convert_dev_tcp_test(k->im, in, command);
+        bool is_port = check != NULL;
 
         if (!is_port)
                 check = import_add_section(k->im, in, "check", program ? "process" : "command");
@@ -307,15 +306,14 @@ static void record_track_weight(struct tracked_item *what, struct ka_group *g, i
         what->penalty[node] = weight > 1000 ? 1000 : weight < -1000 ? 1000 : abs(weight);
         g->positive_weight_sum[node] += weight > 0 ? what->penalty[node] : 0;
         g->needs_preference |= weight != 0;
-        if (weight && !g->has_weights)
+        if (weight && !g->weight_location.file)
                 g->weight_location = at;
-        g->has_weights |= weight != 0;
 }
 
 static void index_track_definitions(struct track_context *t, int node, const char *word)
 {
         for (struct directive *d = directive_lookup(t->importer->node[node].conf, word); d;
-             d = directive_lookup_next(d, word)) {
+             d = directive_lookup_next(d)) {
                 const char *key = arena_format(&t->importer->im->arena, "%s %s", word, directive_word(d, 1));
                 if (!arena_map_get(&t->definitions[node], key))
                         arena_map_put(&t->definitions[node], key, d);
@@ -357,7 +355,7 @@ static void add_track_entry(struct track_context *t, struct ka_group *g, int nod
                 find_or_add_tracked_item(t, track_types[e->type].track, directive_word(e->line, 0));
         const char *key = arena_format(&im->arena, "%p %p %d", (void *)what, (void *)g, node);
 
-        if (what->is_tracked[node] && what->penalty[node] != abs(e->weight))
+        if (what->groups[node] && what->penalty[node] != abs(e->weight))
                 import_add_remark(
                         im, REMARK_CHANGED, e->line->location, NULL,
                         "%.100s is tracked with different weights on node %s, but a check in haven has one penalty "
@@ -373,7 +371,6 @@ static void add_track_entry(struct track_context *t, struct ka_group *g, int nod
         *tracking = (struct tracking_group){g, what->groups[node]};
         what->groups[node] = tracking;
         what->group_count[node]++;
-        what->is_tracked[node] = true;
         record_track_weight(what, g, node, e->weight, e->line->location);
 }
 
@@ -535,7 +532,7 @@ static int choose_penalty(struct keepalived_importer *k, const struct tracked_it
 static void add_node_checks(struct keepalived_importer *k, struct tracked_item *what)
 {
         for (int n = 0; n < k->node_count; n++) {
-                if (!what->is_tracked[n])
+                if (!what->groups[n])
                         continue;
                 int penalty = choose_penalty(k, what, n);
                 if (penalty < 0) {
@@ -569,7 +566,7 @@ static void report_unused_definitions(struct track_context *t, int node, const c
         struct keepalived_importer *k = t->importer;
 
         for (struct directive *d = directive_lookup(k->node[node].conf, word); d;
-             d = directive_lookup_next(d, word)) {
+             d = directive_lookup_next(d)) {
                 const struct tracked_item *what = arena_map_get(
                         &t->by_name, arena_format(&k->im->arena, "%s %s", track, directive_word(d, 1)));
                 if (what && what->definition[node] == d)

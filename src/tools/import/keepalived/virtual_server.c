@@ -1,5 +1,5 @@
 /* Imports keepalived's virtual_server blocks as load balancer (`director`) sections, with their virtual
- * services and real servers. Called from keepalived.c. health_checks.c imports the checks. */
+ * services and real servers. Called from keepalived.c. */
 #include "base/parse.h"
 #include "base/text.h"
 #include "tools/import/keepalived/keepalived_internal.h"
@@ -166,7 +166,7 @@ static void convert_url_check(struct lvs_context *l, struct import_item *in, str
                          path ? directive_word(path, 1) : "/");
         if (host)
                 import_set_value(im, check, "host", "%s", directive_word(host, 1));
-        for (struct directive *d = status; d; d = directive_lookup_next(d, "status_code"))
+        for (struct directive *d = status; d; d = directive_lookup_next(d))
                 for (size_t w = 1; w < d->count; w++)
                         import_append_value(im, check, "status", d->word[w]);
         if (!status)
@@ -184,7 +184,7 @@ static void convert_http_get(struct lvs_context *l, struct import_item *in, stru
 {
         struct directive *url = directive_lookup(checker, "url");
 
-        for (struct directive *d = url; d; d = directive_lookup_next(d, "url"))
+        for (struct directive *d = url; d; d = directive_lookup_next(d))
                 convert_url_check(l, in, real, checker, d);
         if (url)
                 return;
@@ -305,14 +305,14 @@ static struct import_item *ka_find_or_add_pool(struct lvs_context *l, struct dir
 
         for (size_t i = 0; i < ARRAY_SIZE(checker_converters); i++)
                 for (struct directive *c = directive_lookup(real, checker_converters[i].word); c;
-                     c = directive_lookup_next(c, checker_converters[i].word))
+                     c = directive_lookup_next(c))
                         checker_converters[i].draft(l, &checks, real, c);
         import_item_signature(&signature, &checks);
         const char *key = signature.text ? signature.text : "";
         struct import_item *pool = arena_map_get(&l->pools, key);
         if (pool)
                 return pool;
-        if (l->pool_count == sizeof(l->pool) / sizeof(l->pool[0])) {
+        if (l->pool_count == ARRAY_SIZE(l->pool)) {
                 import_add_remark(
                         im, REMARK_NOT_IMPORTED, real->location, NULL,
                         "the checks of this real server are not imported, because a virtual server can have "
@@ -614,12 +614,9 @@ static void convert_service_address(struct lvs_context *l, const struct directiv
                 return;
         }
         for (int i = ip.bytes[3]; i <= last; i++) {
-                char text[IP_TEXT_SIZE];
                 ip.bytes[3] = (uint8_t)i;
-                add_virtual_service(
-                        l, d->location,
-                        format_endpoint(im, arena_format(&im->arena, "%s", ip_format(&ip, text)), next),
-                        inhibit);
+                add_virtual_service(l, d->location, format_endpoint(im, import_format_ip(im, &ip), next),
+                                    inhibit);
         }
 }
 
@@ -643,7 +640,7 @@ static void convert_virtual_server(struct lvs_context *l)
         if (strcmp(first, "group") == 0) {
                 struct directive *g = directive_lookup(k->node[l->node].conf, "virtual_server_group");
                 while (g && strcmp(directive_word(g, 1), directive_word(l->server, 2)) != 0)
-                        g = directive_lookup_next(g, "virtual_server_group");
+                        g = directive_lookup_next(g);
                 entries = g ? g->first : NULL;
                 if (!entries) {
                         import_add_remark(
@@ -658,7 +655,7 @@ static void convert_virtual_server(struct lvs_context *l)
         }
         l->director = find_or_add_director(k, l->server, entries ? directive_word(entries, 0) : first);
         for (struct directive *d = directive_lookup(l->server, "real_server"); d;
-             d = directive_lookup_next(d, "real_server")) {
+             d = directive_lookup_next(d)) {
                 bool own = directive_lookup(d, "inhibit_on_failure")
                                    ? directive_is_enabled(d, "inhibit_on_failure")
                                    : all;
@@ -682,10 +679,8 @@ static void convert_virtual_server(struct lvs_context *l)
 
 static bool directive_trees_equal(const struct directive *a, const struct directive *b)
 {
-        if (!a != !b)
-                return false;
         for (; a && b; a = a->next, b = b->next) {
-                if (a->count != b->count || !a->first != !b->first)
+                if (a->count != b->count)
                         return false;
                 for (size_t w = 0; w < a->count; w++)
                         if (strcmp(a->word[w], b->word[w]) != 0)
@@ -702,7 +697,7 @@ void ka_convert_virtual_servers(struct keepalived_importer *k)
 
         for (int n = 0; n < k->node_count; n++)
                 for (struct directive *d = directive_lookup(k->node[n].conf, "virtual_server"); d;
-                     d = directive_lookup_next(d, "virtual_server")) {
+                     d = directive_lookup_next(d)) {
                         const struct directive *protocol = directive_lookup(d, "protocol");
                         const char *key = arena_format(&k->im->arena, "%s %s", directive_join_args(k->im, d),
                                                        protocol ? directive_word(protocol, 1) : "");
@@ -726,6 +721,6 @@ void ka_convert_virtual_servers(struct keepalived_importer *k)
                 }
         for (int n = 1; n < k->node_count; n++)
                 for (struct directive *d = directive_lookup(k->node[n].conf, "virtual_server_group"); d;
-                     d = directive_lookup_next(d, "virtual_server_group"))
+                     d = directive_lookup_next(d))
                         directive_mark_all_used(d);
 }

@@ -91,8 +91,7 @@ static bool has_state_master(const struct ka_instance *i, int node)
 {
         bool master = false;
 
-        for (struct directive *d = directive_lookup(i->block[node], "state"); d;
-             d = directive_lookup_next(d, "state"))
+        for (struct directive *d = directive_lookup(i->block[node], "state"); d; d = directive_lookup_next(d))
                 master |= strcmp(directive_word(d, 1), "MASTER") == 0;
         return master;
 }
@@ -111,7 +110,7 @@ static void collect_instances(struct keepalived_importer *k)
 
         for (int n = 0; n < k->node_count; n++)
                 for (struct directive *d = directive_lookup(k->node[n].conf, "vrrp_instance"); d;
-                     d = directive_lookup_next(d, "vrrp_instance")) {
+                     d = directive_lookup_next(d)) {
                         const char *name = directive_word(d, 1), *number = router_id_key(k, d);
                         struct ka_instance *i = find_instance(k, &by_name, &by_number, name, number);
                         if (i && i->block[n]) {
@@ -190,7 +189,7 @@ static void collect_groups(struct keepalived_importer *k)
                                 arena_map_put(&by_name, directive_word(i->block[n], 1), i);
         for (int n = 0; n < k->node_count; n++)
                 for (struct directive *d = directive_lookup(k->node[n].conf, "vrrp_sync_group"); d;
-                     d = directive_lookup_next(d, "vrrp_sync_group")) {
+                     d = directive_lookup_next(d)) {
                         struct ka_group *g = arena_map_get(&groups, directive_word(d, 1));
                         if (!g) {
                                 g = new_group(k, directive_word(d, 1));
@@ -351,7 +350,6 @@ void ka_collect_vrrp_instances(struct keepalived_importer *k)
 static void record_group_of_each_vip(struct keepalived_importer *k, const struct ka_instance *i,
                                      const char *word)
 {
-        char text[IP_TEXT_SIZE];
         uint8_t bits;
         struct ip ip;
 
@@ -359,9 +357,7 @@ static void record_group_of_each_vip(struct keepalived_importer *k, const struct
                 const struct directive *block = directive_lookup(i->block[n], word);
                 for (const struct directive *d = block ? block->first : NULL; d; d = d->next)
                         if (ip_parse_prefix(directive_word(d, 0), &ip, &bits) == 0)
-                                arena_map_put(&k->group_by_vip,
-                                              arena_format(&k->im->arena, "%s", ip_format(&ip, text)),
-                                              i->group);
+                                arena_map_put(&k->group_by_vip, import_format_ip(k->im, &ip), i->group);
         }
 }
 
@@ -450,14 +446,13 @@ static void convert_broadcast(struct keepalived_importer *k, struct import_item 
                               uint8_t bits, const char *given)
 {
         struct ip last = *ip, first = ip_network(ip, bits), broadcast;
-        char text[IP_TEXT_SIZE];
 
         for (int bit = bits; bit < 32; bit++)
                 last.bytes[bit / 8] |= (uint8_t)(0x80 >> bit % 8);
         if (!*given || strcmp(given, "+") == 0 || (strcmp(given, "-") == 0 && bits > 30))
                 return;
         if (strcmp(given, "-") == 0)
-                given = ip_format(&first, text);
+                given = import_format_ip(k->im, &first);
         if (ip_parse(given, &broadcast) != 0 || !ip_equal(&broadcast, &last) || bits == 31)
                 import_set_value(k->im, address, "broadcast", "%s", given);
 }
@@ -561,7 +556,6 @@ static void convert_address(struct keepalived_importer *k, const struct ka_insta
         const struct ka_address_options words = parse_address_options(k, d);
         const char *device = words.device, *name, *title;
         bool has_prefix = strchr(directive_word(d, 0), '/');
-        char text[IP_TEXT_SIZE];
         uint8_t bits;
         struct ip ip;
 
@@ -575,7 +569,7 @@ static void convert_address(struct keepalived_importer *k, const struct ka_insta
                         directive_word(d, 0));
                 return;
         }
-        name = arena_format(&k->im->arena, "%s", ip_format(&ip, text));
+        name = import_format_ip(k->im, &ip);
         device = device ? device : get_instance_interface(k, i);
         if (test_and_mark_vip_imported(k, drafted, name, node, device)) {
                 if (arena_map_get(drafted, name) == &k->node[node])
@@ -623,7 +617,7 @@ void ka_convert_addresses(struct keepalived_importer *k)
                 for (int at = 0; at < 2 * i->group->node_count; at++) {
                         int node = i->group->order[at / 2];
                         for (struct directive *block = directive_lookup(i->block[node], blocks[at % 2]);
-                             block; block = directive_lookup_next(block, blocks[at % 2]))
+                             block; block = directive_lookup_next(block))
                                 for (struct directive *d = block->first; d; d = d->next) {
                                         d->used = true;
                                         convert_address(k, i, node, d, &drafted);
@@ -634,12 +628,11 @@ void ka_convert_addresses(struct keepalived_importer *k)
 /* Returns the address in canonical form without its prefix length, or NULL if the word is not an address. */
 static const char *canonical_address(struct keepalived_importer *k, const char *word)
 {
-        char text[IP_TEXT_SIZE];
         struct ip ip;
 
         if (ip_parse(arena_strndup(&k->im->arena, word, strcspn(word, "/")), &ip) != 0)
                 return NULL;
-        return arena_format(&k->im->arena, "%s", ip_format(&ip, text));
+        return import_format_ip(k->im, &ip);
 }
 
 static void report_missing_vips_in_block(struct keepalived_importer *k, const struct directive *in,

@@ -85,7 +85,7 @@ static bool convert_monitor_arguments(struct mon_importer *m, struct import_item
 }
 
 static bool convert_known_monitor(struct mon_importer *m, struct import_item *service,
-                                  const struct directive *d, struct import_item **ret_check)
+                                  const struct directive *d)
 {
         for (size_t i = 0; i < ARRAY_SIZE(known_monitors); i++) {
                 struct import_item here = {.is_section = true};
@@ -95,7 +95,6 @@ static bool convert_known_monitor(struct mon_importer *m, struct import_item *se
                 if (!convert_monitor_arguments(m, check, known_monitors[i].kind, d, known_monitors[i].port))
                         return false;
                 import_move_items(service, &here);
-                *ret_check = check;
                 return true;
         }
         return false;
@@ -205,10 +204,9 @@ static void mon_convert_monitor(struct mon_importer *m, struct import_item *serv
                                *interval = directive_lookup(d, "interval"),
                                *within = directive_lookup(d, "traptimeout"),
                                *duration = directive_lookup(d, "trapduration");
-        struct import_item *check = NULL;
 
         if (!monitor) {
-                check = import_add_section(im, service, "check", "trap");
+                struct import_item *check = import_add_section(im, service, "check", "trap");
                 import_set_value(im, check, "group", "%s", directive_word(watch, 1));
                 import_set_value(im, check, "service", "%s", directive_word(d, 1));
                 if (within)
@@ -220,7 +218,7 @@ static void mon_convert_monitor(struct mon_importer *m, struct import_item *serv
                 return;
         }
         if (!convert_freespace_monitor(m, service, monitor, watch) &&
-            (odd_hosts || !convert_known_monitor(m, service, monitor, &check)))
+            (odd_hosts || !convert_known_monitor(m, service, monitor)))
                 convert_to_command_check(m, service, monitor, watch, odd_hosts);
         for (struct import_item *c = service->first; c; c = c->next)
                 if (c->is_section && strcmp(c->keyword, "check") == 0)
@@ -354,8 +352,6 @@ static const char *mon_convert_period(struct import *im, const struct directive 
         return text.text;
 }
 
-/* --- Alerts --- */
-
 /* The settings of a `period` block in mon.cf, which apply to all alerts in it: the time window, alertafter
  * and alertevery. */
 struct period_settings {
@@ -464,7 +460,7 @@ static void convert_period_alerts(struct mon_importer *m, struct directive *peri
                 strcmp(directive_word(period, 0), "period") == 0 ? mon_convert_period(m->im, period) : NULL;
         for (size_t i = 0; i < ARRAY_SIZE(alert_keywords); i++)
                 for (struct directive *d = directive_lookup(period, alert_keywords[i].word); d;
-                     d = directive_lookup_next(d, alert_keywords[i].word)) {
+                     d = directive_lookup_next(d)) {
                         const char *text = directive_join_args(m->im, d);
                         unsigned *bits = arena_map_get(&events, text);
                         if (!bits)
@@ -474,7 +470,7 @@ static void convert_period_alerts(struct mon_importer *m, struct directive *peri
                 }
         for (size_t i = 0; i < ARRAY_SIZE(alert_keywords); i++)
                 for (const struct directive *d = directive_lookup(period, alert_keywords[i].word); d;
-                     d = directive_lookup_next((struct directive *)d, alert_keywords[i].word)) {
+                     d = directive_lookup_next(d)) {
                         struct import_item *alert = find_or_add_alert(
                                 m, d, &terms,
                                 *(unsigned *)arena_map_get(&events, directive_join_args(m->im, d)));
@@ -605,8 +601,7 @@ static void convert_watch(struct mon_importer *m, struct directive *d)
         const char *odd = convert_hostgroup(m, watch, d);
 
         watch->comment = d->comment;
-        for (struct directive *s = directive_lookup(d, "service"); s;
-             s = directive_lookup_next(s, "service")) {
+        for (struct directive *s = directive_lookup(d, "service"); s; s = directive_lookup_next(s)) {
                 const char *title = import_unique_name(im, name, directive_word(s, 1));
                 struct import_item *service = import_add_section(im, watch, "service", title);
                 const struct directive *description = directive_lookup(s, "description");
@@ -693,7 +688,7 @@ void import_mon(struct import *im, int count, char *const *word)
                         im, REMARK_NEEDS_EDIT, m.conf->location,
                         import_add_section(im, NULL, "watch", "NAME"),
                         "add a watch section to the new configuration: the mon configuration defines no watch");
-        for (struct directive *d = first; d; d = directive_lookup_next(d, "watch"))
+        for (struct directive *d = first; d; d = directive_lookup_next(d))
                 convert_watch(&m, d);
         directive_report_unused(im, m.conf, skip_reasons);
         import_add_remark(im, REMARK_CHANGED, m.conf->location, NULL,

@@ -76,7 +76,7 @@ static void audit_report_omission(const struct audit_context *a, bool unsafe, co
 static void record_section_position(struct audit_context *a, const struct import_item *section,
                                     struct audit_group *group, int position)
 {
-        if (!section->keyword || !section->origin)
+        if (!section->origin)
                 return;
         struct audit_position *place = arena_alloc(&a->im->arena, sizeof(*place));
         *place = (struct audit_position){.section = section,
@@ -93,7 +93,7 @@ static void index_output_sections(struct audit_context *a)
         for (const struct import_item *top = a->im->root.first; top; top = top->next) {
                 struct audit_group *group = NULL;
                 int position = 0;
-                if (top->keyword && strcmp(top->keyword, "group") == 0) {
+                if (strcmp(top->keyword, "group") == 0) {
                         group = arena_alloc(&a->im->arena, sizeof(*group));
                         group->item = top;
                         arena_map_put(&a->groups, top->title, group);
@@ -613,7 +613,7 @@ static void audit_constraints(struct audit_context *a)
 
 static bool is_section(const struct import_item *i, const char *word)
 {
-        return i->keyword && strcmp(i->keyword, word) == 0;
+        return strcmp(i->keyword, word) == 0;
 }
 
 /* Returns true if the generated haven.conf has a `fence` section for the node. If `id` is not NULL, the
@@ -683,7 +683,7 @@ static void audit_fencing_level(const struct audit_context *a, const struct dire
 
         for (int n = 0; n < a->importer->node_count; n++) {
                 int matches = pcm_fencing_level_matches(a->importer, level, n);
-                char *copy = arena_format(&a->im->arena, "%s", devices), *save = NULL;
+                char *copy = arena_strdup(&a->im->arena, devices), *save = NULL;
                 if (matches < 0) {
                         import_add_remark(
                                 a->im, REMARK_UNSAFE, level->location, NULL,

@@ -26,13 +26,12 @@ static void parse_link_address(struct import *im, struct corosync_node *node, un
 {
         const struct ip *known = import_resolve_host(im, value);
         struct ip ip;
-        char text[IP_TEXT_SIZE];
 
         if (link >= LINKS_MAX || (ip_parse(value, &ip) != 0 && !known))
                 return;
         ip = known ? *known : ip;
         if (!ip_is_loopback(&ip))
-                node->address[link] = arena_format(&im->arena, "%s", ip_format(&ip, text));
+                node->address[link] = import_format_ip(im, &ip);
 }
 
 static void parse_node_setting(struct import *im, struct corosync_node *node, const char *key,

@@ -450,7 +450,7 @@ static bool is_pcs_heading(const char *line)
         return false;
 }
 
-bool pcm_parse_crm(struct import *im, const char *path, char *text, struct directive *root)
+void pcm_parse_crm(struct import *im, const char *path, char *text, struct directive *root)
 {
         struct crm_parser c = {.im = im, .root = root, .location = {path, 0}, .comment.arena = &im->arena};
         struct arena_string joined = {.arena = &im->arena};
@@ -467,7 +467,7 @@ bool pcm_parse_crm(struct import *im, const char *path, char *text, struct direc
                                 im, (struct input_location){path, number},
                                 "this is the output of 'pcs config', which haven cannot read; run 'pcs cluster cib cib.xml' on a cluster "
                                 "node, and import that file");
-                        return false;
+                        return;
                 }
                 if (!joined.length)
                         c.location.line = number;
@@ -489,5 +489,4 @@ bool pcm_parse_crm(struct import *im, const char *path, char *text, struct direc
                          * statement. */
                         directive_take_comments(&c.comment);
         }
-        return true;
 }

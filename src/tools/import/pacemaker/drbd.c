@@ -6,7 +6,6 @@
 #include "base/parse.h"
 #include "base/text.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -296,7 +295,7 @@ void pcm_convert_drbd_disk(struct pcm_importer *p, const struct pcm_top_resource
 static bool is_ordered_before(struct pcm_importer *p, struct pcm_top_resource *from,
                               const struct pcm_top_resource *goal, int depth)
 {
-        from = from->merged_into ? from->merged_into : from;
+        from = pcm_merge_target_or_self(from);
         if (from == goal || depth > GROUPS_MAX)
                 return true;
         if (from->visit_id == p->visit_id)

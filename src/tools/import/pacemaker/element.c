@@ -33,8 +33,7 @@ const char *element_nvpair_value(struct directive *resource, const char *in, con
         const char *value = NULL;
         double best = 0;
 
-        for (struct directive *set = directive_lookup(resource, in); set;
-             set = directive_lookup_next(set, in)) {
+        for (struct directive *set = directive_lookup(resource, in); set; set = directive_lookup_next(set)) {
                 double score = pcm_parse_score(element_attribute(set, "score"));
                 for (struct directive *pair = set->first; pair && (!value || score > best); pair = pair->next)
                         if (element_has_value(pair, "name", name)) {
@@ -47,15 +46,18 @@ const char *element_nvpair_value(struct directive *resource, const char *in, con
 
 bool element_has_rule(const struct directive *set)
 {
-        for (const struct directive *e = set->first; e; e = e->next)
-                if (element_has_name(e, "rule"))
-                        return true;
-        return false;
+        return directive_peek(set, "rule");
 }
 
 const char *element_parameter(struct directive *resource, const char *name)
 {
         return element_nvpair_value(resource, "instance_attributes", name);
+}
+
+const char *element_ocf_agent(struct import *im, const struct directive *e)
+{
+        return arena_format(&im->arena, "%s:%s", element_attribute(e, "provider"),
+                            element_attribute(e, "type"));
 }
 
 bool element_has_name(const struct directive *e, const char *name)
@@ -90,48 +92,42 @@ bool element_is_drbd(const struct directive *e)
                (element_has_value(e, "provider", "linbit") || element_has_value(e, "provider", "heartbeat"));
 }
 
-/* Returns whether `value` is in the NULL-terminated list `words`, ignoring case. */
-static bool is_one_of(const char *value, char *const *words)
-{
-        return value && text_is_listed_nocase(value, words);
-}
-
 bool pcm_is_true(const char *value)
 {
-        return is_one_of(value, (char *[]){"true", "on", "yes", "y", "1", NULL});
+        return value && TEXT_IS_ONE_OF_NOCASE(value, "true", "on", "yes", "y", "1");
 }
 
 bool pcm_is_false(const char *value)
 {
-        return is_one_of(value, (char *[]){"false", "off", "no", "n", "0", NULL});
+        return value && TEXT_IS_ONE_OF_NOCASE(value, "false", "off", "no", "n", "0");
 }
 
 bool pcm_role_is_promoted(const char *role)
 {
-        return is_one_of(role, (char *[]){"Master", "Promoted", NULL});
+        return role && TEXT_IS_ONE_OF_NOCASE(role, "Master", "Promoted");
 }
 
 bool pcm_role_is_unpromoted(const char *role)
 {
-        return is_one_of(role, (char *[]){"Slave", "Unpromoted", NULL});
+        return role && TEXT_IS_ONE_OF_NOCASE(role, "Slave", "Unpromoted");
 }
 
 bool element_is_address(const struct directive *e)
 {
         return element_has_value(e, "class", "ocf") &&
-               is_one_of(element_attribute(e, "type"), (char *[]){"IPaddr", "IPaddr2", "IPv6addr", NULL});
+               TEXT_IS_ONE_OF_NOCASE(element_attribute(e, "type"), "IPaddr", "IPaddr2", "IPv6addr");
 }
 
 bool pcm_is_stop_action(const char *action)
 {
-        return is_one_of(action, (char *[]){"stop", "demote", NULL});
+        return action && TEXT_IS_ONE_OF_NOCASE(action, "stop", "demote");
 }
 
 bool pcm_is_legacy_meta_attribute(const char *name)
 {
-        return is_one_of(name,
-                         (char *[]){"target-role", "target_role", "is-managed", "is_managed", "allow-migrate",
-                                    "allow_migrate", "resource_stickiness", "resource-stickiness", NULL});
+        return name && TEXT_IS_ONE_OF_NOCASE(name, "target-role", "target_role", "is-managed", "is_managed",
+                                             "allow-migrate", "allow_migrate", "resource_stickiness",
+                                             "resource-stickiness");
 }
 
 double pcm_parse_score(const char *text)

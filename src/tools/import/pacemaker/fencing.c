@@ -540,7 +540,7 @@ static void add_fence_section(struct pcm_importer *p, const struct stonith_devic
         }
         convert_fence_action(p, f, d, m);
         for (struct directive *set = directive_lookup(d->element, "instance_attributes"); set;
-             set = directive_lookup_next(set, "instance_attributes"))
+             set = directive_lookup_next(set))
                 for (const struct directive *pair = set->first; pair; pair = pair->next)
                         convert_device_parameter(p, f, d, pair);
 }

@@ -8,12 +8,6 @@
 #include <math.h>
 #include <string.h>
 
-static const char *agent_name(const struct pcm_importer *p, const struct directive *e)
-{
-        return arena_format(&p->im->arena, "%s:%s", element_attribute(e, "provider"),
-                            element_attribute(e, "type"));
-}
-
 bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_resource *top,
                             const struct pcm_member *m)
 {
@@ -21,7 +15,7 @@ bool pcm_can_be_independent(const struct pcm_importer *p, const struct pcm_top_r
 
         return !top->promotable && !(suffix && strcmp(suffix, ".mount") == 0) &&
                !pcm_is_true(pcm_meta_attribute(p, m, "allow-migrate")) &&
-               !config_ocf_protects_data(agent_name(p, m->element));
+               !config_ocf_protects_data(element_ocf_agent(p->im, m->element));
 }
 
 struct import_item *pcm_member_section(const struct pcm_top_resource *top, const struct pcm_member *m)
@@ -129,7 +123,7 @@ static struct import_item *find_end_of_core(const struct pcm_importer *p, const 
                 if (!has_service || !is_program(section) || !pcm_can_be_independent(p, top, m))
                         end = section;
                 has_service |= is_program(section) && !is_independent(section) &&
-                               !config_ocf_manages_disk(agent_name(p, m->element)) &&
+                               !config_ocf_manages_disk(element_ocf_agent(p->im, m->element)) &&
                                !strstr(section->title, ".mount");
         }
         return has_service ? end : NULL;
@@ -139,8 +133,7 @@ static void copy_group_settings(struct pcm_importer *p, const struct import_item
                                 struct import_item *to)
 {
         for (const struct import_item *i = from->first; i && !i->is_section; i = i->next) {
-                if (!i->keyword ||
-                    text_list_contains("load,with,after,restart-with,stop-with,apart,initial-state",
+                if (text_list_contains("load,with,after,restart-with,stop-with,apart,initial-state",
                                        i->keyword) ||
                     (strcmp(i->keyword, "accept-split") == 0 && !import_find_item(from, "exclusive")))
                         continue;
@@ -186,7 +179,7 @@ void pcm_split_dependent_members(struct pcm_importer *p)
         int groups = 0;
 
         for (const struct import_item *i = p->im->root.first; i; i = i->next)
-                groups += i->keyword && strcmp(i->keyword, "group") == 0;
+                groups += strcmp(i->keyword, "group") == 0;
         for (const struct pcm_top_resource *top = p->unit; top; top = top->next) {
                 struct import_item *group = top->item;
                 if (!group || top->merged_into || top->everywhere || top->promotable || top->unmanaged ||
@@ -211,7 +204,7 @@ void pcm_split_dependent_members(struct pcm_importer *p)
 /* Returns whether haven keeps the section running while a later one fails on every node (rule 52). */
 static bool is_storage(const struct pcm_importer *p, const struct import_item *section)
 {
-        const char *agent = section->origin ? agent_name(p, section->origin) : "";
+        const char *agent = section->origin ? element_ocf_agent(p->im, section->origin) : "";
 
         return strstr(section->title, ".mount") || import_has_value(section, "promotable", "yes") ||
                config_ocf_manages_disk(agent) || config_ocf_is_data_server(agent);

@@ -121,16 +121,9 @@ void pcm_convert_operations(struct pcm_importer *p, struct import_item *r, struc
 
 /* --- allow-migrate --- */
 
-/* Returns the top-level Pacemaker resource whose haven group contains `top`. This is `top` itself, unless `top` is
- * a DRBD clone that was merged into another resource's group. */
-static const struct pcm_top_resource *merge_target_or_self(const struct pcm_top_resource *top)
-{
-        return top->merged_into ? top->merged_into : top;
-}
-
 static bool has_edge_to_resource(const struct pcm_constraint_edge *link, const struct pcm_top_resource *top)
 {
-        while (link && merge_target_or_self(link->to) != merge_target_or_self(top))
+        while (link && pcm_merge_target_or_self(link->to) != pcm_merge_target_or_self(top))
                 link = link->next;
         return link != NULL;
 }

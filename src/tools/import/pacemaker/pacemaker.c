@@ -5,10 +5,10 @@
 
 #include "tools/import/pacemaker/pacemaker_internal.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 
 #include <stdarg.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -444,33 +444,17 @@ static const char *classify_input_files(struct pcm_importer *p, int count, char 
  * pcm_report_unimported_options() has already reported on. */
 static void mark_known_elements_used(struct pcm_importer *p)
 {
-        static const char *const containers[] = {"cib",   "configuration", "crm_config",
-                                                 "nodes", "resources",     "constraints"};
-        static const char *const covered[] = {"status",
-                                              "primitive",
-                                              "group",
-                                              "clone",
-                                              "master",
-                                              "bundle",
-                                              "rsc_location",
-                                              "rsc_order",
-                                              "rsc_colocation",
-                                              "rsc_ticket",
-                                              "fencing-topology",
-                                              "cluster_property_set",
-                                              "rsc_defaults",
-                                              "op_defaults",
-                                              "template",
-                                              "utilization",
-                                              "instance_attributes",
-                                              "unreadable"};
-
         for (struct directive *e = p->root; e; e = element_next(p->root, e)) {
-                for (size_t i = 0; i < ARRAY_SIZE(containers); i++)
-                        e->used |= element_has_name(e, containers[i]);
-                for (size_t i = 0; i < ARRAY_SIZE(covered); i++)
-                        if (element_has_name(e, covered[i]))
-                                directive_mark_all_used(e);
+                const char *name = directive_word(e, 0);
+
+                e->used |= TEXT_IS_ONE_OF(name, "cib", "configuration", "crm_config", "nodes", "resources",
+                                          "constraints");
+                if (element_is_container(e) ||
+                    TEXT_IS_ONE_OF(name, "status", "primitive", "rsc_location", "rsc_order", "rsc_colocation",
+                                   "rsc_ticket", "fencing-topology", "cluster_property_set", "rsc_defaults",
+                                   "op_defaults", "template", "utilization", "instance_attributes",
+                                   "unreadable"))
+                        directive_mark_all_used(e);
         }
 }
 

@@ -19,6 +19,8 @@ struct directive *element_next(const struct directive *root, struct directive *e
  * ("meta_attributes"), or NULL. */
 const char *element_nvpair_value(struct directive *resource, const char *in, const char *name);
 const char *element_parameter(struct directive *resource, const char *name);
+/* Returns the agent of a primitive as "PROVIDER:TYPE". */
+const char *element_ocf_agent(struct import *im, const struct directive *e);
 bool element_has_value(const struct directive *e, const char *attribute, const char *value);
 bool element_has_rule(const struct directive *set);
 bool element_has_name(const struct directive *e, const char *name);
@@ -45,10 +47,10 @@ bool pcm_is_stop_action(const char *action);
 /* Returns whether `name` is a meta attribute that old CIBs keep among the agent's parameters. */
 bool pcm_is_legacy_meta_attribute(const char *name);
 
-/* These two functions parse `text` into `root`. They return false, after recording an error for the import
- * report, if the text is not in their format or cannot be parsed. */
-bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root);
-bool pcm_parse_crm(struct import *im, const char *path, char *text, struct directive *root);
+/* These two functions parse `text` into `root`. They reject the input if the text is not in their format or
+ * cannot be parsed. */
+void pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root);
+void pcm_parse_crm(struct import *im, const char *path, char *text, struct directive *root);
 
 struct corosync_node {
         struct input_location location;
@@ -156,6 +158,13 @@ struct pcm_top_resource {
         unsigned visit_id;
         struct pcm_top_resource *next;
 };
+
+/* Returns the top-level resource whose haven group contains `top`. This is `top` itself, unless it was merged
+ * into another resource's group. */
+static inline struct pcm_top_resource *pcm_merge_target_or_self(const struct pcm_top_resource *top)
+{
+        return top->merged_into ? top->merged_into : (struct pcm_top_resource *)top;
+}
 
 struct pcm_importer {
         struct import *im;
@@ -331,9 +340,9 @@ void pcm_add_require_and_prefer(struct pcm_importer *p, const struct pcm_top_res
 /* constraints.c */
 /* records the order and colocation constraints; call before the groups are generated */
 void pcm_build_constraint_graph(struct pcm_importer *p);
-/* writes the order and colocation constraints as group settings; call after the groups are generated */
 /* Returns true if `top` consists of addresses that must stay during the demotion of a promotable clone, and depend on nothing but its promoted instance. */
 bool pcm_can_merge_addresses(const struct pcm_top_resource *top);
+/* writes the order and colocation constraints as group settings; call after the groups are generated */
 void pcm_convert_constraints(struct pcm_importer *p);
 
 /* resource.c */

@@ -15,7 +15,7 @@ static void report_unsupported_parameters(struct pcm_importer *p, const struct i
                                           struct directive *e, const char *const *known)
 {
         for (struct directive *set = directive_lookup(e, "instance_attributes"); set;
-             set = directive_lookup_next(set, "instance_attributes"))
+             set = directive_lookup_next(set))
                 for (const struct directive *pair = set->first; pair; pair = pair->next) {
                         const char *name = element_attribute(pair, "name"), *const *k = known;
                         while (*k && strcmp(*k, name) != 0)
@@ -78,14 +78,13 @@ static bool agent_manages_data(struct import *im, const char *agent, const char 
 static void convert_ocf_resource(struct pcm_importer *p, struct import_item *group, struct directive *e,
                                  bool *ret_data)
 {
-        const char *agent = arena_format(&p->im->arena, "%s:%s", element_attribute(e, "provider"),
-                                         element_attribute(e, "type"));
+        const char *agent = element_ocf_agent(p->im, e);
         struct import_item *r = import_add_section(
                 p->im, group, "ocf", import_unique_name(p->im, "script", element_attribute(e, "id")));
 
         import_set_value(p->im, r, "agent", "%s", agent);
         for (struct directive *set = directive_lookup(e, "instance_attributes"); set;
-             set = directive_lookup_next(set, "instance_attributes"))
+             set = directive_lookup_next(set))
                 for (struct directive *pair = set->first; pair; pair = pair->next) {
                         const char *name = element_attribute(pair, "name");
                         if (!config_ocf_is_parameter_name(name) || pcm_is_legacy_meta_attribute(name) ||

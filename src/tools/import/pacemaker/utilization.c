@@ -101,11 +101,6 @@ void pcm_convert_capacities(struct pcm_importer *p)
         }
 }
 
-static struct pcm_top_resource *merge_target_or_self(struct pcm_top_resource *top)
-{
-        return top->merged_into ? top->merged_into : top;
-}
-
 /* Sets the groups' `priority`. If two resources must be apart and only one node is left, Pacemaker stops the
  * dependent resource (the "rsc" of the constraint) and keeps the other one. That other group therefore gets
  * the higher priority. */
@@ -119,8 +114,8 @@ void pcm_convert_priorities(struct pcm_importer *p)
                 raised = false;
                 for (struct pcm_top_resource *top = p->unit; top; top = top->next)
                         for (const struct pcm_colocation *c = top->primaries; c; c = c->next_primary) {
-                                struct pcm_top_resource *own = merge_target_or_self(top),
-                                                        *other = merge_target_or_self(c->primary);
+                                struct pcm_top_resource *own = pcm_merge_target_or_self(top),
+                                                        *other = pcm_merge_target_or_self(c->primary);
                                 if (c->score != -INFINITY || !own->item || !other->item ||
                                     !import_has_value(own->item, "apart", other->item->title) ||
                                     import_has_value(other->item, "apart", own->item->title) ||

@@ -99,7 +99,7 @@ static void on_doctype(void *user, const char *name, const char *system, const c
         x->expat->stop(x->parser, XML_FALSE);
 }
 
-bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root)
+void pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root)
 {
         struct expat_functions expat;
         struct xml_parse_state x = {.expat = &expat, .im = im, .path = path, .current = root};
@@ -108,25 +108,22 @@ bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct
                 import_reject_input(
                         im, (struct input_location){path, 0},
                         "cannot read XML: libexpat.so.1 is not available; install the package libexpat1, or import the output of 'crm configure show'");
-                return false;
+                return;
         }
         x.parser = expat.create("UTF-8");
         expat.set_user(x.parser, &x);
         expat.set_element(x.parser, on_element_start, on_element_end);
         expat.set_doctype(x.parser, on_doctype);
-        bool good = expat.parse(x.parser, text, (int)strlen(text), 1) == XML_STATUS_OK;
-        if (!good)
+        if (expat.parse(x.parser, text, (int)strlen(text), 1) != XML_STATUS_OK)
                 import_reject_input(im, (struct input_location){path, (int)expat.line(x.parser)}, "%s",
                                     x.error ? x.error : expat.string(expat.code(x.parser)));
         expat.free(x.parser);
-        return good;
 }
 #else
-bool pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root)
+void pcm_parse_xml(struct import *im, const char *path, const char *text, struct directive *root)
 {
         import_reject_input(
                 im, (struct input_location){path, 0},
                 "cannot read XML: haven was built without expat; import the output of 'crm configure show' instead");
-        return false;
 }
 #endif
