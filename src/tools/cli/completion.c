@@ -3,12 +3,10 @@
 #include "tools/cli/agents/agents.h"
 #include "tools/cli/connection.h"
 
-#include "api/view_json.h"
 #include "base/json.h"
 #include "base/parse.h"
 #include "config/parser/argv.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 static void print_completion_if_matching(const char *candidate, const char *start, FILE *to)

@@ -1,6 +1,6 @@
-/* Simulates where all groups run when nodes fail, for `haven prove` and `haven apply`. The simulation applies
- * havend's own placement code to every failure of one node, and of two nodes in sequence. It uses no daemon,
- * clock or network. */
+/* Simulates where all groups run when nodes fail, for `haven prove`. The simulation applies havend's own
+ * placement code to every failure of one node, and of two nodes in sequence. It uses no daemon, clock or
+ * network. */
 #pragma once
 
 #include "cluster/placement/placement.h"

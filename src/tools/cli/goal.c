@@ -10,7 +10,6 @@
 #include "state/connection.h"
 
 #include <poll.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* --- Evaluating a status, without I/O --- */

@@ -13,7 +13,6 @@
 #include "tools/cli/json_result.h"
 
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -15,7 +15,6 @@
 
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 /* --- Trying a check --- */
 
@@ -181,17 +180,16 @@ enum cli_status command_checks(const struct command *command, const struct argum
 static enum cli_status send_alert_command(const struct arguments *a, const char *command, const char *about,
                                           const char *duration, const char *text)
 {
-        json_t *answer, *request = json_pack("{s:s, s:s, s:s*, s:s*}", "command", command, "about", about,
-                                             "for", duration, "text", text);
+        json_auto_t *answer = NULL;
+        json_t *request = json_pack("{s:s, s:s, s:s*, s:s*}", "command", command, "about", about, "for",
+                                    duration, "text", text);
 
         if (request)
                 json_object_set_new(request, "who", json_string(cli_user_name()));
         enum cli_status r = cli_request(a->socket, request, CLI_QUERY_TIMEOUT_S, &answer);
-        if (r != CLI_OK)
-                return r;
-        printf("%s: %s\n", about, json_get_string(answer, "text"));
-        json_decref(answer);
-        return CLI_OK;
+        if (r == CLI_OK)
+                printf("%s: %s\n", about, json_get_string(answer, "text"));
+        return r;
 }
 
 static bool test_alert(const struct arguments *a, const char *name)

@@ -132,10 +132,9 @@ static bool cli_db_send_group_command(struct cli_db_context *run, const char *co
 {
         json_t *request =
                 json_pack("{s:s, s:s, s:s*}", "command", command, "group", run->group, "node", node);
-        json_t *answer = request_or_fail(
+        json_auto_t *answer = request_or_fail(
                 run, "", strcmp(command, "move") == 0 ? cli_add_force(run->arguments, request) : request);
 
-        json_decref(answer);
         return answer != NULL;
 }
 
@@ -150,13 +149,12 @@ static json_t *cli_db_start_operation(struct cli_db_context *run, const char *no
 
         if (run->arguments->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
-        json_t *answer = request_or_fail(run, node, request),
-               *server = json_incref(json_object_get(answer, "database"));
+        json_auto_t *answer = request_or_fail(run, node, request);
+        json_t *server = json_incref(json_object_get(answer, "database"));
         if (answer && !server)
                 cli_db_fail(
                         run, node,
                         "the response from havend does not describe the database; run 'haven version' to check whether haven and havend are of different versions");
-        json_decref(answer);
         return server;
 }
 

@@ -197,20 +197,18 @@ static enum cli_status measure_disk_latency(const struct arguments *a, const str
 
 static _Alignas(DISK_BLOCK_SIZE) uint8_t block_buffer[DISK_BLOCK_SIZE];
 
-static bool derive_disk_auth_keys(const struct config *c, struct disk_keys *ret_keys)
+static enum cli_status derive_disk_auth_keys(const struct config *c, struct disk_keys *ret_keys)
 {
         char reason[KEY_ERROR_SIZE];
         struct keyring keys;
 
-        if (key_load(c->key_path, &keys, reason) < 0) {
-                cli_fail("%s", reason);
-                return false;
-        }
+        if (key_load(c->key_path, &keys, reason) < 0)
+                return cli_fail("%s", reason);
         *ret_keys = (struct disk_keys){.count = keys.count};
         for (size_t i = 0; i < keys.count; i++)
                 disk_key_derive(keys.key[i].secret, c->cluster, ret_keys->key[i]);
         key_wipe(&keys);
-        return true;
+        return CLI_OK;
 }
 
 /* Removes the poison pill (reset request) that node `sender` has written for node `to`. Returns 1 if there
@@ -240,7 +238,7 @@ static enum cli_status clear_poison_pills_for_node(const struct config *c, const
         struct disk_device area;
         int count = 0, n = 0;
 
-        if (!derive_disk_auth_keys(c, &keys))
+        if (derive_disk_auth_keys(c, &keys) != CLI_OK)
                 return CLI_FAILED;
         if (disk_device_open(&area, path, true, why) != 0)
                 return cli_fail("%s %s", path, why);
@@ -606,16 +604,15 @@ static json_t *node_records_to_json(uint8_t i, const struct node_disk_records *r
 static void print_disk_json(const char *path, const struct disk_header *h,
                             const struct node_disk_records *slot)
 {
-        json_t *nodes = json_array(), *j;
+        json_t *nodes = json_array();
         char uuid[37];
 
         format_uuid(h->uuid, uuid);
         for (uint8_t i = 0; i < h->node_count; i++)
                 json_array_append_new(nodes, node_records_to_json(i, &slot[i]));
-        j = json_pack("{s:s, s:s, s:s, s:I, s:o}", "device", path, "cluster", h->cluster, "uuid", uuid,
-                      "made", (json_int_t)h->made, "nodes", nodes);
+        json_auto_t *j = json_pack("{s:s, s:s, s:s, s:I, s:o}", "device", path, "cluster", h->cluster, "uuid",
+                                   uuid, "made", (json_int_t)h->made, "nodes", nodes);
         cli_print_json(j, JSON_INDENT(2));
-        json_decref(j);
 }
 
 static enum cli_status run_disk_show(const struct arguments *a, const char *path)

@@ -2,15 +2,12 @@
  * there, measures the outage with a test client, and moves the group back. */
 #include "tools/cli/check/obstacles.h"
 
-#include "api/view_json.h"
-#include "api/view_text.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/net/ip.h"
 #include "base/parse.h"
-#include "base/text.h"
 #include "tools/cli/commands/wait.h"
 #include "tools/cli/connection.h"
 
@@ -18,7 +15,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
-#include <stdbool.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -43,8 +40,8 @@ struct drill_client {
         socklen_t size;
         bool accept_refusal; /* a refused connection also counts as a response */
         pthread_t thread;
-        pthread_mutex_t lock; /* protects all fields below */
-        bool stop_requested;
+        atomic_bool stop_requested;
+        pthread_mutex_t lock;  /* protects all fields below */
         instant last_response; /* time of the last response; 0 if there was none */
         /* time of the first response after the latest interruption (see OUTAGE_THRESHOLD) */
         instant outage_ended_at;
@@ -96,14 +93,6 @@ static void finish_connect(struct drill_client *c, int fd)
                 handle_connect_result(c, error);
 }
 
-static bool is_stop_requested(struct drill_client *c)
-{
-        pthread_mutex_lock(&c->lock);
-        bool ends = c->stop_requested;
-        pthread_mutex_unlock(&c->lock);
-        return ends;
-}
-
 /* The main function of the client thread. Starts a connection attempt every CONNECT_INTERVAL_MS. Pending
  * attempts are kept in a ring buffer, so an attempt that gets no response is abandoned when its slot is
  * reused. */
@@ -115,7 +104,7 @@ static void *client_thread_main(void *user)
 
         for (int i = 0; i < PENDING_CONNECTS_MAX; i++)
                 asked[i] = (struct pollfd){.fd = -1, .events = POLLOUT};
-        while (!is_stop_requested(c)) {
+        while (!c->stop_requested) {
                 instant due = instant_add(instant_now(), span_ms(CONNECT_INTERVAL_MS));
                 cleanup_close(&asked[next].fd);
                 asked[next].fd = start_connect(c);
@@ -160,9 +149,7 @@ static void drill_client_free(struct drill_client *c)
 {
         if (!c)
                 return;
-        pthread_mutex_lock(&c->lock);
         c->stop_requested = true;
-        pthread_mutex_unlock(&c->lock);
         pthread_join(c->thread, NULL);
         pthread_mutex_destroy(&c->lock);
         free(c);
@@ -244,18 +231,17 @@ static enum cli_status send_drill_request(const struct drill_context *d, const c
                                           char *text, size_t size)
 {
         char duration[SPAN_TEXT_SIZE];
-        json_t *answer, *request = json_pack("{s:s, s:s, s:s, s:s}", "command", "drill", "group", d->group,
-                                             "text", what, "who", cli_user_name());
+        json_auto_t *answer = NULL;
+        json_t *request = json_pack("{s:s, s:s, s:s, s:s}", "command", "drill", "group", d->group, "text",
+                                    what, "who", cli_user_name());
 
         if (outage.us)
                 json_object_set_new(request, "for", json_string(span_format(outage, duration)));
         enum cli_status status = cli_request(d->args->socket, cli_add_force(d->args, request),
                                              CLI_QUERY_TIMEOUT_S * 2, &answer);
-        if (status != CLI_OK)
-                return status;
-        snprintf(text, size, "%s", json_get_string(answer, "text"));
-        json_decref(answer);
-        return CLI_OK;
+        if (status == CLI_OK)
+                snprintf(text, size, "%s", json_get_string(answer, "text"));
+        return status;
 }
 
 /* Starts the test client, and waits for its first response. `target` is havend's answer in the form "ADDRESS

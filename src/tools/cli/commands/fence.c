@@ -38,16 +38,18 @@ static enum cli_status require_confirmation(const struct arguments *a, const cha
                                                                 : cli_fail("canceled; nothing was done");
 }
 
-/* Sends the command, and copies havend's response to `text`. */
-static enum cli_status send_node_command(const struct command *command, const struct arguments *a, char *text,
-                                         size_t size)
+/* Asks `question`, then sends the command, and copies havend's response to `text`. */
+static enum cli_status confirm_and_send(const struct command *command, const struct arguments *a,
+                                        const char *question, char *text, size_t size)
 {
         json_auto_t *answer = NULL;
-        enum cli_status status = cli_request(a->socket,
-                                             json_pack("{s:s, s:s, s:s}", "command", command->name, "node",
-                                                       a->positional[0], "text", cli_user_name()),
-                                             CLI_COMMAND_TIMEOUT_S, &answer);
+        enum cli_status status = require_confirmation(a, question);
 
+        if (status == CLI_OK)
+                status = cli_request(a->socket,
+                                     json_pack("{s:s, s:s, s:s}", "command", command->name, "node",
+                                               a->positional[0], "text", cli_user_name()),
+                                     CLI_COMMAND_TIMEOUT_S, &answer);
         if (status != CLI_OK)
                 return status;
         const char *response = json_string_value(json_object_get(answer, "text"));
@@ -93,9 +95,7 @@ enum cli_status command_fence(const struct command *command, const struct argume
 
         snprintf(question, sizeof(question),
                  "This powers off node %.32s immediately, without stopping its services.", a->positional[0]);
-        enum cli_status status = require_confirmation(a, question);
-        if (status == CLI_OK)
-                status = send_node_command(command, a, text, sizeof(text));
+        enum cli_status status = confirm_and_send(command, a, question, text, sizeof(text));
         return status == CLI_OK ? wait_for_fence_result(a) : status;
 }
 
@@ -119,9 +119,7 @@ enum cli_status command_confirm_off(const struct command *command, const struct 
                          ? "\nThis node has no quorum. Once all missing nodes are confirmed to be off, it "
                            "continues without them. Do not start them again until they can reach this node."
                          : "");
-        enum cli_status status = require_confirmation(a, question);
-        if (status == CLI_OK)
-                status = send_node_command(command, a, text, sizeof(text));
+        enum cli_status status = confirm_and_send(command, a, question, text, sizeof(text));
         if (status != CLI_OK)
                 return status;
         /* An earlier release of havend answers only "done". */

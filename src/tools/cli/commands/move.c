@@ -82,7 +82,7 @@ enum cli_status command_move(const struct command *command, const struct argumen
                             .patience = CLI_GOAL_PATIENCE,
                             .needs_daemon = true,
                             .on_progress = print_move_progress};
-        json_t *answer, *request;
+        json_auto_t *answer = NULL;
 
         if (a->count == 3 && !has_to)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[2]);
@@ -95,7 +95,8 @@ enum cli_status command_move(const struct command *command, const struct argumen
 
         if (status != CLI_OK)
                 return status;
-        request = json_pack("{s:s, s:s, s:s*}", "command", "move", "group", move.group, "node", move.node);
+        json_t *request =
+                json_pack("{s:s, s:s, s:s*}", "command", "move", "group", move.group, "node", move.node);
         if (a->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
         status = cli_request(a->socket, cli_add_force(a, request), CLI_COMMAND_TIMEOUT_S, &answer);
@@ -103,6 +104,5 @@ enum cli_status command_move(const struct command *command, const struct argumen
                 return status;
         if (a->given[OPTION_NO_WAIT] && json_get_string(answer, "text")[0])
                 puts(json_get_string(answer, "text"));
-        json_decref(answer);
         return a->given[OPTION_NO_WAIT] ? CLI_OK : wait_for_move(a->socket, &move);
 }

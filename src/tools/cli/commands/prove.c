@@ -8,7 +8,6 @@
 #include "config/parser/syntax_tree.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define CELL_WIDTH_MIN 6

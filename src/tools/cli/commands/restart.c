@@ -2,13 +2,11 @@
  * arguments, the command restarts a resource instead (simple_requests.c). */
 #include "tools/cli/connection.h"
 
-#include "api/view.h"
 #include "base/instant.h"
 #include "base/json.h"
 #include "state/daemon_status.h"
 
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 /* seconds to wait for havend to respond again; generous, because a restart takes well under a second */

@@ -215,9 +215,8 @@ static bool run_node_has_lease(const char *directory)
                instant_before(instant_now(), until);
 }
 
-/* Creates a cgroup for the command if the current user has permission to do so. Call before the fork. Creates
- * a cgroup for the command below havend's, and stores its path in c->cgroup. Leaves c->cgroup empty if havend
- * has no cgroup, or if this user may not create one there. */
+/* Creates a cgroup for the command below havend's, and stores its path in c->cgroup. Leaves c->cgroup empty
+ * if havend has no cgroup, or if this user may not create one there. Call before the fork. */
 static void run_cgroup_create(struct run_child *c, const char *directory, const char *name)
 {
         char root[STATUS_FILE_PATH_SIZE];

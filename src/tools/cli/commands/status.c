@@ -13,7 +13,6 @@
 #include "tools/cli/json_result.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 /* --- haven status --- */
@@ -218,7 +217,6 @@ enum cli_status command_version(const struct command *command, const struct argu
         const char *runs = json_string_value(json_object_get(answer, "version"));
         char release[VERSION_MESSAGE_SIZE];
 
-        (void)command;
         print_version("haven", HAVEN_VERSION, HAVEN_REVISION);
         if (runs)
                 print_version(

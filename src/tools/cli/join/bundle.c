@@ -63,7 +63,7 @@ uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
         return bytes;
 }
 
-int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel)
+int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_bundle)
 {
         struct join_bundle bundle = {0};
         struct reader r;
@@ -85,6 +85,6 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_p
                 decode_file(&r, &bundle.file[i]);
         if (r.failed)
                 return -EBADMSG;
-        *ret_parcel = bundle;
+        *ret_bundle = bundle;
         return 0;
 }

@@ -35,4 +35,4 @@ struct join_bundle {
 uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n);
 /* Decodes the message with the cluster key and the configuration files that a joining node has received.
  * Returns 0 or -EBADMSG. The file contents in the result point into `bytes`. */
-int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_parcel);
+int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_bundle);

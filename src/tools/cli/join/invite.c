@@ -68,120 +68,105 @@ static bool node_addresses_match(const struct config_node *n, char *const *addre
         return true;
 }
 
-/* Replaces `invite->config` with a configuration that includes the new node. The file on disk is not changed yet.
- * On failure, prints the reason and returns false. */
-static bool add_node_to_config(struct invitation *invite, const char *name, char *const *address,
-                               size_t count)
+/* Replaces `invite->config` with a configuration that includes the new node. The file on disk is not changed yet. */
+static enum cli_status add_node_to_config(struct invitation *invite, const char *name, char *const *address,
+                                          size_t count)
 {
         char why[SOURCE_REASON_SIZE];
         struct ip ip;
 
         for (size_t i = 0; i < count; i++)
-                if (ip_parse(address[i], &ip) != 0) {
-                        cli_fail("'%s' is not an IP address; specify the address of the new server, such "
-                                 "as 192.168.0.2",
-                                 address[i]);
-                        return false;
-                }
+                if (ip_parse(address[i], &ip) != 0)
+                        return cli_fail(
+                                "'%s' is not an IP address; specify the address of the new server, such "
+                                "as 192.168.0.2",
+                                address[i]);
         invite->old_text = config_source_read_file(invite->path, why);
-        if (!invite->old_text) {
-                cli_fail("%s: %s", invite->path, why);
-                return false;
-        }
+        if (!invite->old_text)
+                return cli_fail("%s: %s", invite->path, why);
         invite->text = join_add_node_to_config(invite->config, invite->old_text, name, address, count);
         struct config *with = config_parse(invite->text, invite->path, config_error_to_stderr, NULL);
-        if (!with) {
-                cli_fail(
+        if (!with)
+                return cli_fail(
                         "adding node %s would cause the errors above; nothing was changed; correct those errors and repeat the command",
                         name);
-                return false;
-        }
         config_free(invite->config);
         invite->config = with;
-        return true;
+        return CLI_OK;
 }
 
 /* Checks that growing the cluster to `nodes` nodes does not require a different arbiter (quorum tiebreaker)
  * from the one that havend is running with. For example, a cluster with an odd number of nodes must have no
- * arbiter. Only `haven apply` can change the arbiter. On failure, prints the reason and returns
- * false. */
-static bool check_arbiter_unchanged(const struct invitation *invite, size_t nodes)
+ * arbiter. Only `haven apply` can change the arbiter. */
+static enum cli_status check_arbiter_unchanged(const struct invitation *invite, size_t nodes)
 {
         const struct config *c = invite->config;
         const char *wants = config_arbiter_type_name(nodes % 2 ? ARBITER_NONE : c->arbiter.type);
-        json_t *answer = cli_request_quietly(invite->socket, "status"),
-               *quorum = json_object_get(json_object_get(answer, "view"), "quorum");
+        json_auto_t *answer = cli_request_quietly(invite->socket, "status");
+        const json_t *quorum = json_object_get(json_object_get(answer, "view"), "quorum");
         const char *runs = json_string_value(json_object_get(quorum, "arbiter"));
-        bool stays = !runs || strcmp(runs, wants) == 0;
 
-        if (!stays)
-                cli_fail(
-                        "havend is running with arbiter %s, but %zu nodes require arbiter %s. Add the node to %s and %s the 'arbiter' section, run 'haven apply', and repeat this command at once",
-                        runs, nodes, wants, invite->path, nodes % 2 ? "remove" : "adjust");
-        json_decref(answer);
-        return stays;
+        if (!runs || strcmp(runs, wants) == 0)
+                return CLI_OK;
+        return cli_fail(
+                "havend is running with arbiter %s, but %zu nodes require arbiter %s. Add the node to %s and %s the 'arbiter' section, run 'haven apply', and repeat this command at once",
+                runs, nodes, wants, invite->path, nodes % 2 ? "remove" : "adjust");
 }
 
 /* Makes `name` the only node that may join with this invitation, and adds it to the configuration if
- * necessary. On failure, prints the reason and returns false. */
-static bool select_named_node(struct invitation *invite, const char *name, char *const *address, int count)
+ * necessary. */
+static enum cli_status select_named_node(struct invitation *invite, const char *name, char *const *address,
+                                         int count)
 {
         struct ip ip;
 
         invite->invited_node = config_find_node_by_hostname(invite->config, name);
-        if (invite->invited_node < 0 && ip_parse(name, &ip) == 0) {
-                cli_fail("'%s' is an address; specify the name of the new server first, as in 'haven "
-                         "invite web2 %s'",
-                         name, name);
-                return false;
-        }
-        if (!text_is_valid_name(name) || strlen(name) >= NAME_SIZE) {
-                cli_fail("'%s' is not a valid node name: use up to 31 letters, digits, '.', '_' or '-'",
-                         name);
-                return false;
-        }
-        if (invite->invited_node < 0 && count == 0) {
-                cli_fail("%s has no node '%s'; to add it, specify its address, as in 'haven invite %s "
-                         "192.168.0.2'",
-                         invite->path, name, name);
-                return false;
-        }
-        if (!check_arbiter_unchanged(invite, invite->config->node_count + (invite->invited_node < 0)))
-                return false;
-        if (invite->invited_node < 0 && !add_node_to_config(invite, name, address, (size_t)count))
-                return false;
+        if (invite->invited_node < 0 && ip_parse(name, &ip) == 0)
+                return cli_fail("'%s' is an address; specify the name of the new server first, as in 'haven "
+                                "invite web2 %s'",
+                                name, name);
+        if (!text_is_valid_name(name) || strlen(name) >= NAME_SIZE)
+                return cli_fail(
+                        "'%s' is not a valid node name: use up to 31 letters, digits, '.', '_' or '-'", name);
+        if (invite->invited_node < 0 && count == 0)
+                return cli_fail("%s has no node '%s'; to add it, specify its address, as in 'haven invite %s "
+                                "192.168.0.2'",
+                                invite->path, name, name);
+        if (check_arbiter_unchanged(invite, invite->config->node_count + (invite->invited_node < 0)) !=
+            CLI_OK)
+                return CLI_FAILED;
+        if (invite->invited_node < 0 && add_node_to_config(invite, name, address, (size_t)count) != CLI_OK)
+                return CLI_FAILED;
         invite->invited_node = config_find_node_by_hostname(invite->config, name);
         if (node_addresses_match(&invite->config->node[invite->invited_node], address, count))
-                return true;
-        cli_fail("%s already has node %s with a different address; change the address in the file "
-                 "first, or omit the address from this command",
-                 invite->path, name);
-        return false;
+                return CLI_OK;
+        return cli_fail("%s already has node %s with a different address; change the address in the file "
+                        "first, or omit the address from this command",
+                        invite->path, name);
 }
 
-/* Selects the invited node from the command's arguments. `self` is this node's name. On failure, prints the
- * reason and returns false. */
-static bool invite_select_node(struct invitation *invite, const struct arguments *a, const char *self)
+/* Selects the invited node from the command's arguments. `self` is this node's name. */
+static enum cli_status invite_select_node(struct invitation *invite, const struct arguments *a,
+                                          const char *self)
 {
         if (config_find_node(invite->config, self) < 0)
-                cli_fail("%s has no node '%s'; specify the local node with -n", invite->path, self);
-        else if (a->given[OPTION_WITNESS] && invite->config->arbiter.type != ARBITER_WITNESS)
-                cli_fail(
+                return cli_fail("%s has no node '%s'; specify the local node with -n", invite->path, self);
+        if (a->given[OPTION_WITNESS] && invite->config->arbiter.type != ARBITER_WITNESS)
+                return cli_fail(
                         "%s has no witness; add a section such as 'arbiter witness { address = {192.168.0.9} }'",
                         invite->path);
-        else if (a->given[OPTION_WITNESS] && a->count == 0)
-                return true;
-        else if (a->count > 0 && config_hostname_matches(self, a->positional[0]))
-                cli_fail("cannot invite %s: it is the local node; specify the name of the new server", self);
-        else if (a->count > 0)
+        if (a->given[OPTION_WITNESS] && a->count == 0)
+                return CLI_OK;
+        if (a->count > 0 && config_hostname_matches(self, a->positional[0]))
+                return cli_fail("cannot invite %s: it is the local node; specify the name of the new server",
+                                self);
+        if (a->count > 0)
                 return select_named_node(invite, a->positional[0], a->positional + 1, a->count - 1);
-        else if (invite->config->node_count == 1)
-                cli_fail("%s has no other node; specify the name and address of the new server, as in "
-                         "'haven invite web2 192.168.0.2'",
-                         invite->path);
-        else
-                return check_arbiter_unchanged(invite, invite->config->node_count);
-        return false;
+        if (invite->config->node_count == 1)
+                return cli_fail("%s has no other node; specify the name and address of the new server, as in "
+                                "'haven invite web2 192.168.0.2'",
+                                invite->path);
+        return check_arbiter_unchanged(invite, invite->config->node_count);
 }
 
 /* Returns true if a node with this name is already online in the cluster. */
@@ -233,8 +218,6 @@ static int invite_authorize_host(const struct invitation *invite, const char *ho
                 return node;
         return -1;
 }
-
-/* --- The command --- */
 
 /* --- The bundle --- */
 
@@ -502,9 +485,8 @@ static enum cli_status wait_for_joining_node(const struct invitation *invite, in
 }
 
 /* Opens the listening socket, bound to this node's first address only. The TCP port has the same number as
- * the UDP port of the heartbeats; if that port is unavailable, any free port is used. On failure, prints the
- * reason and returns false. */
-static bool open_listener(struct invitation *invite)
+ * the UDP port of the heartbeats; if that port is unavailable, any free port is used. */
+static enum cli_status open_listener(struct invitation *invite)
 {
         const struct config_node *self = &invite->config->node[invite->self];
         struct sockaddr_storage address;
@@ -512,12 +494,11 @@ static bool open_listener(struct invitation *invite)
         socklen_t size;
         int yes = 1, error = 0;
 
-        if (self->address_count == 0) {
-                cli_fail("node %s has no IP address in %s; copy the configuration and the key to the new "
-                         "server manually",
-                         self->name, invite->path);
-                return false;
-        }
+        if (self->address_count == 0)
+                return cli_fail(
+                        "node %s has no IP address in %s; copy the configuration and the key to the new "
+                        "server manually",
+                        self->name, invite->path);
         const struct ip *own = config_node_local_ip(self);
         invite->listen_fd = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         /* Errors are ignored here, because bind() below then fails too and is checked. */
@@ -531,12 +512,10 @@ static bool open_listener(struct invitation *invite)
         }
         if (!error && listen(invite->listen_fd, 8) == -1)
                 error = errno;
-        if (error) {
-                cli_fail(
+        if (error)
+                return cli_fail(
                         "cannot listen on %s, the address of node %s: %s; check that this machine has that address, and that no other 'haven invite' is running",
                         ip_format(own, text), self->name, strerror(error));
-                return false;
-        }
         struct ip ip;
         getsockname(invite->listen_fd, (struct sockaddr *)&address, &size);
         uint16_t port = ip_from_sockaddr((struct sockaddr *)&address, &ip);
@@ -546,7 +525,7 @@ static bool open_listener(struct invitation *invite)
                 snprintf(invite->address, sizeof(invite->address), "'[%s]:%u'", self->address_text[0], port);
         else
                 snprintf(invite->address, sizeof(invite->address), "%s:%u", self->address_text[0], port);
-        return true;
+        return CLI_OK;
 }
 
 static void print_join_command(const struct invitation *invite, const char *word)
@@ -575,7 +554,7 @@ static enum cli_status run_invitation(struct invitation *invite)
         char *argv[] = {"haven-join", "listen", duration, NULL};
         pid_t pid;
 
-        if (!open_listener(invite))
+        if (open_listener(invite) != CLI_OK)
                 return CLI_FAILED;
         snprintf(duration, sizeof(duration), "%" PRId64 "us", invite->lifetime.us);
         int fd = join_start_helper(argv, invite->listen_fd, &pid);
@@ -594,7 +573,7 @@ static enum cli_status run_invitation(struct invitation *invite)
 
 /* Checks that the cluster key exists. On the first node of a new cluster, creates a missing key as `haven
  * keygen` does. */
-static bool ensure_cluster_key(const struct invitation *invite)
+static enum cli_status ensure_cluster_key(const struct invitation *invite)
 {
         const struct config *c = invite->config;
         char why[KEY_ERROR_SIZE];
@@ -612,9 +591,7 @@ static bool ensure_cluster_key(const struct invitation *invite)
                 }
         }
         key_wipe(&keys);
-        if (error)
-                cli_fail("%s", why);
-        return !error;
+        return error ? cli_fail("%s", why) : CLI_OK;
 }
 
 enum cli_status command_invite(const struct command *command, const struct arguments *a)
@@ -634,8 +611,8 @@ enum cli_status command_invite(const struct command *command, const struct argum
         invite.config = cli_load_config_file(NULL);
         if (!invite.config || sodium_init() == -1)
                 return CLI_FAILED;
-        if (cli_get_local_node_name(a, invite.config, self) && invite_select_node(&invite, a, self) &&
-            ensure_cluster_key(&invite)) {
+        if (cli_get_local_node_name(a, invite.config, self) &&
+            invite_select_node(&invite, a, self) == CLI_OK && ensure_cluster_key(&invite) == CLI_OK) {
                 invite.self = config_find_node(invite.config, self);
                 invite.for_witness = a->given[OPTION_WITNESS] && a->count == 0;
                 status = cli_result_mark_changed_if_ok(run_invitation(&invite));

@@ -103,7 +103,7 @@ static bool read_join_token(const struct arguments *a, char word[static JOIN_TOK
         return fgets(typed, sizeof(typed), stdin) && join_token_parse(typed, word);
 }
 
-/* --- installing the parcel --- */
+/* --- installing the bundle --- */
 
 /* Computes the local path of a configuration file that was received from the inviting node. A relative name
  * is resolved against the directory of the main file `first`, and "" is the main file itself. */
