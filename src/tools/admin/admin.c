@@ -15,7 +15,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define BASE64_VARIANT sodium_base64_VARIANT_ORIGINAL
 #define OUTPUT_MAX     (8 << 20)

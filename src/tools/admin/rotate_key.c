@@ -12,7 +12,6 @@
 
 #include <sodium.h>
 #include <time.h>
-#include <unistd.h>
 
 static json_t *keyring_to_json(const struct keyring *keys)
 {

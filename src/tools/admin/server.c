@@ -129,7 +129,8 @@ static bool may_overwrite_local_edit(const struct server *s, const json_t *reque
 static json_t *handle_prepare_request(struct server *s, const json_t *request,
                                       char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *version = config_version_from_request(request, why), *notes = json_array(), *response = NULL;
+        json_t *version = config_version_from_request(request, why);
+        json_auto_t *notes = json_array();
         json_auto_t *check =
                 version ? install_check_version(s->options, version, may_overwrite_local_edit(s, request),
                                                 version_get_state(version) == VERSION_UNCONFIRMED, notes, why)
@@ -144,15 +145,13 @@ static json_t *handle_prepare_request(struct server *s, const json_t *request,
                        install_stage_version(s->options, version, notes, why);
         }
         if (good)
-                response = json_pack(
+                return json_pack(
                         "{s:O, s:O, s:o*}", "check", check, "notes", notes, "obstacles",
                         json_get_bool(request, "predict")
                                 ? admin_find_start_obstacles(s->options, version_snapshot_to_install(version))
                                 : NULL);
-        else
-                discard_staged_version(s);
-        json_decref(notes);
-        return response;
+        discard_staged_version(s);
+        return NULL;
 }
 
 /* Makes the prepared configuration version this node's current one. Before that, asks havend to run the

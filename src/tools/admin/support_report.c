@@ -132,8 +132,8 @@ static void collect_node_reports(struct admin_session *s)
 
 static void print_result(const struct admin_session *s, const char *path, bool json)
 {
-        json_t *missing = json_object(),
-               *result = json_pack("{s:o, s:o}", "file", admin_sanitize_text(path), "missing", missing);
+        json_t *missing = json_object();
+        json_auto_t *result = json_pack("{s:o, s:o}", "file", admin_sanitize_text(path), "missing", missing);
 
         for (int i = 0; i < s->count; i++) {
                 if (s->node[i].response)
@@ -147,7 +147,6 @@ static void print_result(const struct admin_session *s, const char *path, bool j
         else
                 printf("wrote %s; secrets from the configuration are masked, but review the logs before you share it\n",
                        path);
-        json_decref(result);
 }
 
 bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])

@@ -334,16 +334,14 @@ static void show_group_effects(struct apply_transaction *apply)
 {
         const json_t *check = json_object_get(apply->session->node[apply->session->self].response, "check");
         const struct config *fresh = apply->fresh;
-        json_t *effects =
-                fresh ? admin_predict_effects(apply->session, fresh, json_object_get(check, "resources"))
-                      : json_array();
+        json_t *effects = admin_predict_effects(apply->session, fresh, json_object_get(check, "resources"));
 
         for (size_t i = 0; i < json_array_size(effects) && !apply->quiet; i++)
                 printf("%s  group %s %s\n", i ? "" : "Effects:\n",
                        json_get_string(json_array_get(effects, i), "group"),
                        json_get_string(json_array_get(effects, i), "text"));
         json_object_set_new(apply->result, "effects", effects);
-        if (fresh && config_risks_split_brain(fresh) && !config_risks_split_brain(apply->session->config))
+        if (config_risks_split_brain(fresh) && !config_risks_split_brain(apply->session->config))
                 json_array_append_new(
                         json_object_get(apply->result, "notes"),
                         json_sprintf(
@@ -366,7 +364,7 @@ static bool keeps_an_address(const struct config *old, const struct config *fres
  * cluster, and nodes whose connection broke. */
 static void show_pending_nodes(struct apply_transaction *apply)
 {
-        for (int i = 0; apply->fresh && i < apply->session->count; i++) {
+        for (int i = 0; i < apply->session->count; i++) {
                 const struct session_node *n = &apply->session->node[i];
                 if (n->connection || config_find_node(apply->fresh, n->name) < 0)
                         continue;
@@ -377,7 +375,7 @@ static void show_pending_nodes(struct apply_transaction *apply)
                                        ? "it receives the change when it is back"
                                        : "its address changes, so copy the configuration to it before you start havend there");
         }
-        for (size_t i = 0; apply->fresh && i < apply->fresh->node_count && !apply->quiet; i++)
+        for (size_t i = 0; i < apply->fresh->node_count && !apply->quiet; i++)
                 if (config_find_node(apply->session->config, apply->fresh->node[i].name) < 0)
                         printf("node %s: the node is new; copy the configuration to it before you start havend there, or use 'haven invite'\n",
                                apply->fresh->node[i].name);

@@ -11,7 +11,6 @@
 #include "tools/admin/file_access.h"
 
 #include <sodium.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
