@@ -340,10 +340,6 @@ bool vip_is_managed(void *takeover, const struct ip *ip);
  * announces the address. The result is ADDRESS_EV_ACQUIRED or ADDRESS_EV_REFUSED. Does nothing unless
  * `acquiring` is set. */
 void vip_acquire_continue(struct address *a);
-/* Adds the address to the kernel and announces it, without any further duplicate address probe. */
-void vip_acquire_now(struct address *a, instant now);
-/* Postpones adding the address briefly, without reporting a failure. */
-void vip_acquire_retry_later(struct address *a, instant now, const char *why);
 
 /* Defined in scheduler.c. */
 int vip_scheduler_new(uv_loop_t *loop, struct vip_scheduler **ret_scheduler);
@@ -475,12 +471,5 @@ void vip_count_kept_connections(struct address *a, instant now);
 void vip_end_all_keeping(struct vip_manager *manager);
 
 /* Defined in acquire.c. */
-void vip_probe_start(struct address *a, instant now);
-/* Begins a duplicate address probe ahead of address_acquire(). The first request is sent later, from the
- * timer, so that starting many probes at once does not block the event loop. */
-void vip_probe_start_early(struct address *a, instant now);
 void vip_probe_step(struct address *a, instant now);
-/* Returns true if a duplicate address probe that ran ahead of address_acquire() is recent enough to be used.
- * Its result is in `a->state`: ADDRESS_ABSENT or ADDRESS_DUPLICATE. */
-bool vip_probe_has_fresh_result(const struct address *a, instant now);
 void vip_probe_on_conflict(struct address *a, const struct neighbor_event *heard);
