@@ -419,9 +419,6 @@ void vip_invalidate_host_addresses(struct vip_manager *manager);
 bool vip_subnet_route_exists(const struct address *a);
 /* Returns true if the address is in a network of the node's own addresses on its interface. */
 bool vip_is_in_host_subnet(const struct address *a);
-/* Returns haven's own entry of the address on the interface, or NULL. Another program can have added an entry
- * with another prefix length. */
-const struct local_address *vip_find_own_entry(const struct address *a, unsigned ifindex);
 /* Reorders the addresses of the interface, if necessary, so that the node's own address comes before the
  * virtual IP and is used as the source of outgoing connections. */
 void vip_order_after_host_address(struct address *a);

@@ -157,7 +157,8 @@ void vip_lifetime_refresh(struct address *a, instant now)
 int vip_lifetime_adopt(struct address *a, instant now)
 {
         struct vip_manager *manager = a->manager;
-        const struct local_address *here = vip_find_own_entry(a, address_effective_ifindex(a));
+        const struct local_address *here = interfaces_find_address(
+                &a->manager->interfaces, address_effective_ifindex(a), &a->ip, a->prefix);
 
         if (!can_extend_lifetime(a) || !here || here->valid_s == NETLINK_INFINITE_LIFETIME ||
             !vip_should_yield(manager))

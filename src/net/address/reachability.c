@@ -26,12 +26,6 @@ static struct neighbor *find_neighbor(const struct vip_manager *manager, unsigne
         return n;
 }
 
-/* Returns the reachability state of the gateway or `verify` host `ip` on the address's interface, or NULL. */
-static const struct neighbor *reachability_find_neighbor(const struct address *a, const struct ip *ip)
-{
-        return find_neighbor(a->manager, a->ifindex, ip);
-}
-
 /* Records that the address needs the gateway or `verify` host `ip` to be reachable, and returns the host's
  * entry. Returns NULL if `ip` is unset, is a virtual IP or belongs to this node, or if out of memory. */
 static struct neighbor *add_neighbor_dependency(struct address *a, struct network_segment *s,
@@ -165,7 +159,7 @@ static const struct neighbor *find_unreachable_neighbor(const struct address *a)
         if (a->gateway)
                 return a->gateway->isolated ? a->gateway : NULL;
         for (size_t i = 0; i < a->verify_count; i++) {
-                const struct neighbor *n = reachability_find_neighbor(a, &a->verify[i]);
+                const struct neighbor *n = find_neighbor(a->manager, a->ifindex, &a->verify[i]);
                 if (n && n->isolated)
                         return n;
         }
@@ -200,7 +194,7 @@ static void update_verification(struct address *a)
         char ip[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < a->required_count; i++) {
-                const struct neighbor *n = reachability_find_neighbor(a, &a->queried[i]);
+                const struct neighbor *n = find_neighbor(a->manager, a->ifindex, &a->queried[i]);
                 if (n && n->misses >= (a->state == ADDRESS_VERIFIED ? MISSES_UNTIL_UNVERIFIED : 1))
                         silent = n;
                 if (n)
@@ -302,7 +296,7 @@ void address_get_problems(const struct address *a, struct address_problems *ret_
         conflict_describe(a, ret_problems->conflict);
         describe_exposed_copy(a, ret_problems->exposed_copy);
         for (size_t i = 0; a->state == ADDRESS_HELD && i < a->required_count; i++) {
-                const struct neighbor *n = reachability_find_neighbor(a, &a->queried[i]);
+                const struct neighbor *n = find_neighbor(a->manager, a->ifindex, &a->queried[i]);
                 if (n && n->replies > 0 && !vip_verify_has_replied(a, &n->ip))
                         text_format(
                                 ret_problems->unverified, REACHABILITY_TEXT_SIZE,

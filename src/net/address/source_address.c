@@ -121,19 +121,10 @@ static bool precedes_host_address(const struct address *a, const struct local_ad
         return after;
 }
 
-const struct local_address *vip_find_own_entry(const struct address *a, unsigned ifindex)
-{
-        const struct local_address *entry = NULL;
-
-        while ((entry = address_table_find(&a->manager->interfaces.addresses, &a->ip, entry)) != NULL)
-                if (entry->ifindex == ifindex && entry->prefix == a->prefix)
-                        break;
-        return entry;
-}
-
 void vip_order_after_host_address(struct address *a)
 {
-        const struct local_address *here = vip_find_own_entry(a, a->ifindex);
+        const struct local_address *here =
+                interfaces_find_address(&a->manager->interfaces, a->ifindex, &a->ip, a->prefix);
         instant now = instant_now(), next = instant_add(a->reordered_at, REORDER_INTERVAL_MIN);
 
         /* Reordering removes the virtual IP and adds it again. This requires the promote_secondaries sysctl;

@@ -134,8 +134,7 @@ static void collect_attach_results(struct vip_manager *manager)
         manager->bypassed_ifindex = list->bypassed_ifindex;
         text_copy(manager->bypassed_text, sizeof(manager->bypassed_text), list->text);
         for (size_t i = 0; manager->tcx_only && i < list->count; i++) {
-                struct net_interface *link = (struct net_interface *)interfaces_by_index(
-                        &manager->interfaces, list->link[i].ifindex);
+                struct net_interface *link = interfaces_by_index(&manager->interfaces, list->link[i].ifindex);
                 if (link && !link->hook_excluded && list->link[i].result != GATE_WORKER_PENDING)
                         record_attach_result(link, list->link[i].result);
         }
@@ -168,8 +167,7 @@ bool vip_gate_is_attach_pending(struct vip_manager *manager, unsigned ifindex)
 
 void vip_gate_recheck_interface(struct vip_manager *manager, unsigned ifindex)
 {
-        struct net_interface *link =
-                (struct net_interface *)interfaces_by_index(&manager->interfaces, ifindex);
+        struct net_interface *link = interfaces_by_index(&manager->interfaces, ifindex);
 
         if (!manager->gate || !link || !link->hook_excluded)
                 return;

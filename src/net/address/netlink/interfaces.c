@@ -24,7 +24,7 @@ void interfaces_free(struct interfaces *all)
         *all = (struct interfaces){0};
 }
 
-static struct net_interface *link_find(const struct interfaces *all, unsigned index)
+struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned index)
 {
         for (size_t i = 0; i < all->link_count; i++)
                 if (all->links[i].index == index)
@@ -35,7 +35,7 @@ static struct net_interface *link_find(const struct interfaces *all, unsigned in
 /* Finds or creates the entry of an interface. Returns NULL if memory runs out. */
 static struct net_interface *link_find_or_add(struct interfaces *all, unsigned index)
 {
-        struct net_interface *known = link_find(all, index);
+        struct net_interface *known = interfaces_by_index(all, index);
 
         if (known)
                 return known;
@@ -56,7 +56,7 @@ static void remove_address_entry(struct interfaces *all, struct local_address *a
 /* Removes an interface and its addresses, even if the kernel has not reported each address. */
 static void remove_link_entry(struct interfaces *all, unsigned index)
 {
-        struct net_interface *known = link_find(all, index);
+        struct net_interface *known = interfaces_by_index(all, index);
 
         if (known)
                 *known = all->links[--all->link_count];
@@ -174,19 +174,20 @@ static int apply_link_message(struct interfaces *all, const struct nlmsghdr *mes
         return 0;
 }
 
-static struct local_address *address_find(const struct interfaces *all, const struct local_address *a)
+struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
+                                              const struct ip *ip, uint8_t prefix)
 {
-        struct local_address *known = NULL;
+        struct local_address *a = NULL;
 
-        while ((known = address_table_find(&all->addresses, &a->ip, known)) != NULL)
-                if (known->ifindex == a->ifindex && known->prefix == a->prefix)
-                        return known;
+        while ((a = address_table_find(&all->addresses, ip, a)) != NULL)
+                if (a->ifindex == ifindex && a->prefix == prefix)
+                        return a;
         return NULL;
 }
 
 int interfaces_record_address(struct interfaces *all, const struct local_address *a, bool there)
 {
-        struct local_address *known = address_find(all, a);
+        struct local_address *known = interfaces_find_address(all, a->ifindex, &a->ip, a->prefix);
 
         if (!there) {
                 if (known)
@@ -242,7 +243,7 @@ static void apply_tc_deletion(struct interfaces *all, const struct nlmsghdr *mes
 
         if (mnl_nlmsg_get_payload_len(message) < sizeof(*head))
                 return;
-        struct net_interface *known = link_find(all, (unsigned)head->tcm_ifindex);
+        struct net_interface *known = interfaces_by_index(all, (unsigned)head->tcm_ifindex);
         if (!known)
                 return;
         known->hook_tried = false;
@@ -273,11 +274,6 @@ int interfaces_on_message(const struct nlmsghdr *message, void *all)
         return MNL_CB_OK;
 }
 
-const struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned index)
-{
-        return link_find(all, index);
-}
-
 const struct net_interface *interfaces_by_name(const struct interfaces *all, const char *name)
 {
         for (size_t i = 0; i < all->link_count; i++)
@@ -294,7 +290,7 @@ const struct net_interface *interfaces_by_address(const struct interfaces *all, 
 {
         const struct local_address *a = address_table_find(&all->addresses, ip, NULL);
 
-        return a ? link_find(all, a->ifindex) : NULL;
+        return a ? interfaces_by_index(all, a->ifindex) : NULL;
 }
 
 bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip *ip)
@@ -302,28 +298,21 @@ bool interfaces_has_noarp_address(const struct interfaces *all, const struct ip 
         const struct local_address *a = NULL;
 
         while ((a = address_table_find(&all->addresses, ip, a)) != NULL) {
-                const struct net_interface *link = link_find(all, a->ifindex);
+                const struct net_interface *link = interfaces_by_index(all, a->ifindex);
                 if (link && !link->uses_arp)
                         return true;
         }
         return false;
 }
 
-/* Returns the entry of the address on that interface, or NULL. */
-static const struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
-                                                           const struct ip *ip)
+bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, const struct ip *ip)
 {
         const struct local_address *a = NULL;
 
         while ((a = address_table_find(&all->addresses, ip, a)) != NULL)
                 if (a->ifindex == ifindex)
-                        return a;
-        return NULL;
-}
-
-bool interfaces_has_address(const struct interfaces *all, unsigned ifindex, const struct ip *ip)
-{
-        return interfaces_find_address(all, ifindex, ip) != NULL;
+                        return true;
+        return false;
 }
 
 bool interfaces_has_mac(const struct interfaces *all, struct mac mac)
@@ -357,7 +346,7 @@ const struct net_interface *interfaces_by_subnet(const struct interfaces *all, c
                 bool no_better = best && a->ifindex == best->index && a->prefix <= best_prefix;
                 if (no_better || !ip_same_network(&a->ip, ip, a->prefix) || ignore(user, &a->ip))
                         continue;
-                const struct net_interface *link = link_find(all, a->ifindex);
+                const struct net_interface *link = interfaces_by_index(all, a->ifindex);
                 if (!link)
                         continue;
                 bool better = !best || a->prefix > best_prefix;

@@ -66,7 +66,10 @@ int interfaces_record_address(struct interfaces *all, const struct local_address
 
 /* The following lookups return NULL if there is no match. The pointers are valid until the next
  * interfaces_apply_message(). */
-const struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned index);
+struct net_interface *interfaces_by_index(const struct interfaces *all, unsigned index);
+/* The prefix length must match, because another program can have added the address with another one. */
+struct local_address *interfaces_find_address(const struct interfaces *all, unsigned ifindex,
+                                              const struct ip *ip, uint8_t prefix);
 /* Finds an interface by its name or an alternative name. */
 const struct net_interface *interfaces_by_name(const struct interfaces *all, const char *name);
 const struct net_interface *interfaces_by_address(const struct interfaces *all, const struct ip *ip);

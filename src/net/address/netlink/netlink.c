@@ -39,7 +39,6 @@ int netlink_open(struct netlink *n)
          * requests. */
         mnl_socket_setsockopt(n->socket, NETLINK_CAP_ACK, &on, sizeof(on));
         mnl_socket_setsockopt(n->socket, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
-        n->port = mnl_socket_get_portid(n->socket);
         return 0;
 }
 
@@ -215,10 +214,8 @@ static int dump_once(struct netlink *n, uint16_t type, struct message_buffer *re
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = netlink_begin_request(n, buffer, type, NLM_F_DUMP);
 
-        if (type == RTM_GETLINK)
-                mnl_nlmsg_put_extra_header(request, sizeof(struct ifinfomsg));
-        else
-                mnl_nlmsg_put_extra_header(request, sizeof(struct ifaddrmsg));
+        mnl_nlmsg_put_extra_header(request,
+                                   type == RTM_GETLINK ? sizeof(struct ifinfomsg) : sizeof(struct ifaddrmsg));
         return netlink_transact(n, request, append_message_to_buffer, replies);
 }
 
@@ -373,8 +370,7 @@ size_t netlink_list_neighbors(struct netlink *n, sa_family_t family, unsigned if
         return known.n;
 }
 
-/* Adds and removes routes and policy rules through rtnetlink. All of them are tagged with haven's protocol
- * numbers. */
+/* --- Routes and policy rules, which are all tagged with haven's protocol numbers --- */
 
 /* The metric for an IPv6 route that specifies none. IPv6 merges routes with the same metric into one
  * multipath route, and no other route gets this metric by default. */

@@ -15,7 +15,6 @@
 
 struct netlink {
         struct mnl_socket *socket; /* NULL when closed. */
-        unsigned port;
         uint32_t sequence;
 };
 
