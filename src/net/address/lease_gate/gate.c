@@ -85,11 +85,6 @@ static uint64_t to_nanoseconds(instant t)
         return (uint64_t)t.us > UINT64_MAX / 1000 ? UINT64_MAX : (uint64_t)t.us * 1000;
 }
 
-uint32_t lease_gate_instance_id(const struct lease_gate *g)
-{
-        return g->instance;
-}
-
 void lease_gate_set_expiry(struct lease_gate *g, instant end)
 {
         __atomic_store_n(&g->shared->lease_end_ns, to_nanoseconds(end), __ATOMIC_RELEASE);
@@ -240,13 +235,6 @@ void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac ma
         bpf_map_delete_elem(g->macs, &key);
 }
 
-static void delete_address_entry(struct lease_gate *g, const struct ip *ip)
-{
-        struct gate_key key = ip_to_key(ip);
-
-        bpf_map_delete_elem(g->addresses, &key);
-}
-
 int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction, const void *frame, size_t size,
                           bool *ret_dropped)
 {
@@ -290,12 +278,13 @@ static int self_test_once(struct lease_gate *g, const struct ip *ip)
 static int run_self_test(struct lease_gate *g)
 {
         const struct ip ip = {.family = AF_INET, .bytes = {192, 0, 2, 1}}; /* Reserved by RFC 5737. */
+        const struct gate_key key = ip_to_key(&ip);
         int r = lease_gate_add_address(g, &ip, 32, true);
 
         for (int i = 0; r == 0 && i < SELF_TEST_ATTEMPTS; i++)
                 r = self_test_once(g, &ip);
         lease_gate_set_expiry(g, INSTANT_LONG_AGO);
-        delete_address_entry(g, &ip);
+        bpf_map_delete_elem(g->addresses, &key);
         return r;
 }
 
@@ -380,17 +369,14 @@ void lease_gate_free(struct lease_gate *g)
         free(g);
 }
 
-void lease_gate_get_program_fds(const struct lease_gate *g, int ret_program[static GATE_DIRECTIONS])
+const int *lease_gate_program_fds(const struct lease_gate *g)
 {
-        memcpy(ret_program, g->program, sizeof(g->program));
+        return g->program;
 }
 
 int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex)
 {
-        int program[GATE_DIRECTIONS];
-
-        lease_gate_get_program_fds(g, program);
-        return gate_hook_attach_clsact(n, ifindex, g->instance, program);
+        return gate_hook_attach_clsact(n, ifindex, g->instance, g->program);
 }
 
 const char *lease_gate_attach_error_text(int error)

@@ -33,8 +33,6 @@ int lease_gate_new(uint32_t instance, struct lease_gate **ret_gate,
 /* Frees `g`, which may be NULL. Attached programs stay in the kernel. */
 void lease_gate_free(struct lease_gate *g);
 
-uint32_t lease_gate_instance_id(const struct lease_gate *g);
-
 /* Sets the time until which the traffic of leased addresses passes. */
 void lease_gate_set_expiry(struct lease_gate *g, instant end);
 /* Registers an address in the eBPF lease filter. With `leased`, its traffic passes until the lease expires;
@@ -71,9 +69,8 @@ void lease_gate_remove_mac(struct lease_gate *g, unsigned ifindex, struct mac ma
 int lease_gate_test_frame(struct lease_gate *g, enum gate_direction direction, const void *frame, size_t size,
                           bool *ret_dropped);
 
-/* Stores the descriptors of the ingress and egress eBPF programs, which remain valid as long as `g`
- * exists. */
-void lease_gate_get_program_fds(const struct lease_gate *g, int ret_program[static GATE_DIRECTIONS]);
+/* Returns the descriptors of the eBPF programs by direction. They remain valid as long as `g` exists. */
+const int *lease_gate_program_fds(const struct lease_gate *g);
 /* Attaches the eBPF lease filter to the clsact qdisc of one interface. Returns 0 or a negative errno. */
 int lease_gate_attach(struct lease_gate *g, struct netlink *n, unsigned ifindex);
 /* GATE_ERROR_EXCLUDED means that an interface has a virtual IP but is listed in `gate-exclude`.

@@ -68,11 +68,9 @@ static void attach_to_interface(struct vip_manager *manager, struct net_interfac
  * has attached the filter through TCX. Returns false if an earlier filter could not be replaced. */
 static bool attach_at_startup(struct vip_manager *manager, struct net_interface *link)
 {
-        int program[GATE_DIRECTIONS];
+        const int *program = lease_gate_program_fds(manager->gate);
+        int replaced = gate_hook_replace(&manager->requests, link->index, manager->instance, program);
 
-        lease_gate_get_program_fds(manager->gate, program);
-        int replaced = gate_hook_replace(&manager->requests, link->index,
-                                         lease_gate_instance_id(manager->gate), program);
         link->hook_tried = link->hook_known = true;
         link->hook_excluded = is_interface_excluded(manager, link);
         /* If virtual IPs are already in service, do not remove the clsact qdisc later. The kernel drops all
@@ -204,13 +202,6 @@ static void stop_attach_thread(struct vip_manager *manager)
         manager->bypassed_ifindex = 0;
 }
 
-static int for_each_leftover_address(struct vip_manager *manager, uint32_t instance,
-                                     lease_gate_address_fn *on_found, void *user)
-{
-        return lease_gate_for_each_leftover_ip(instance, &manager->requests, LOOPBACK_IFINDEX, on_found,
-                                               user);
-}
-
 struct carry_over_context {
         const struct vip_manager *manager;
         struct lease_gate *new_gate;
@@ -233,8 +224,9 @@ int vip_gate_load(struct vip_manager *manager, uint32_t instance, char reason[st
         vip_end_all_keeping(manager);
         /* Mark the addresses of the previous filter as removed in the new filter, so that queued packets with
          * those source addresses are still dropped. */
-        for_each_leftover_address(manager, instance, mark_removed_in_new_filter,
-                                  &(struct carry_over_context){.manager = manager, .new_gate = fresh});
+        lease_gate_for_each_leftover_ip(instance, &manager->requests, LOOPBACK_IFINDEX,
+                                        mark_removed_in_new_filter,
+                                        &(struct carry_over_context){.manager = manager, .new_gate = fresh});
         stop_attach_thread(manager);
         lease_gate_free(manager->gate);
         manager->gate = fresh;
@@ -254,12 +246,10 @@ int vip_gate_add_address(struct vip_manager *manager, const struct ip *ip, uint8
 
 static void start_attach_thread(struct vip_manager *manager)
 {
-        int program[GATE_DIRECTIONS];
+        const int *program = lease_gate_program_fds(manager->gate);
 
-        lease_gate_get_program_fds(manager->gate, program);
         manager->tcx_only = tcx_is_usable(program[GATE_INGRESS]);
-        int r = gate_worker_new(lease_gate_instance_id(manager->gate), program, manager->tcx_only,
-                                &manager->gate_worker);
+        int r = gate_worker_new(manager->instance, program, manager->tcx_only, &manager->gate_worker);
         if (r == 0)
                 return;
         manager->tcx_only = false;
@@ -275,8 +265,8 @@ void vip_gate_attach_all(struct vip_manager *manager)
         uint32_t earlier;
 
         assert(manager->gate && !manager->gate_worker);
-        if (gate_hook_find_program(&manager->requests, LOOPBACK_IFINDEX,
-                                   lease_gate_instance_id(manager->gate), true, &earlier) < 0)
+        if (gate_hook_find_program(&manager->requests, LOOPBACK_IFINDEX, manager->instance, true, &earlier) <
+            0)
                 earlier = 0;
         start_attach_thread(manager);
         for (size_t i = 0; i < manager->interfaces.link_count; i++)
@@ -340,7 +330,8 @@ static void remove_leftover_address(void *user, const struct ip *ip, uint8_t pre
 void vip_gate_remove_leftover_addresses(struct vip_manager *manager, uint32_t instance)
 {
         struct vip_remover removal = {0};
-        int r = for_each_leftover_address(manager, instance, remove_leftover_address, &removal);
+        int r = lease_gate_for_each_leftover_ip(instance, &manager->requests, LOOPBACK_IFINDEX,
+                                                remove_leftover_address, &removal);
 
         vip_remover_close(&removal);
         if (r < 0)
