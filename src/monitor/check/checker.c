@@ -30,8 +30,6 @@
 #define CHECKER_RESTART_BACKOFF                                                                              \
         ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(60)})
 
-static void start_or_stop_checker_process(struct checker *c);
-
 /* Saves the states of the health checks in a file, so that a restarted haven-core can resume them within the
  * same boot.
  *
@@ -51,9 +49,7 @@ static void start_or_stop_checker_process(struct checker *c);
  * operator or for an upgrade. If a check's interval is longer, its state remains valid for that interval. */
 static const span saved_state_lifetime = {15 * 1000 * 1000};
 
-/* Returns a hash of the settings that must be equal for a saved state to apply to a check.
- *
- * Computes the 64-bit FNV-1a hash of the check's definition without its timing settings. */
+/* Returns a hash of the settings that must be equal for a saved state to apply: all except the timing. */
 static uint64_t checker_hash_check_definition(const struct checker_entry *entry)
 {
         return hash_bytes(HASH_INITIAL, entry->check + entry->timing_size,
@@ -432,11 +428,6 @@ static void on_timer(void *user)
                 checker_refresh_state_file(c);
 }
 
-static void on_restart(void *user)
-{
-        start_or_stop_checker_process(user);
-}
-
 /* Sends a packet to haven-checker. Returns false if the socket is full or broken. A broken socket is handled
  * later, when the exit of haven-checker is reported. */
 static bool send_packet(struct checker *c, const struct checker_packet *p)
@@ -499,6 +490,11 @@ static void start_or_stop_checker_process(struct checker *c)
                 supervised_poll_writable(&c->helper, true);
         else if (supervised_may_start(&c->helper))
                 start_checker_process(c);
+}
+
+static void on_restart(void *user)
+{
+        start_or_stop_checker_process(user);
 }
 
 static bool has_valid_type_and_timestamps(const struct checker_packet *p, instant now)

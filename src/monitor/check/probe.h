@@ -84,8 +84,6 @@ struct probe_ops {
 /* Starts a non-blocking TCP connection, from `source` unless its family is 0. The socket becomes writable
  * when the attempt has succeeded or failed. Returns the socket or a negative errno. */
 int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
-/* Connects to a Unix stream socket without blocking. Returns the socket or a negative errno. */
-int probe_connect_unix(const char *path);
 /* Stores the result of a probe that could not connect to a Unix socket. `error` is a positive errno. */
 void probe_set_unix_error(struct probe_result *result, int error);
 

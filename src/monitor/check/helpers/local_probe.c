@@ -10,7 +10,6 @@
  *      haven-look interface DEVICE SPEED -      haven-look systemd UNIT - -
  *
  * The exit status is an `enum probe_exit_status`, and the first line of output describes the result. */
-#include "local_probe.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/file.h"
@@ -36,6 +35,14 @@
 #include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
+
+enum probe_exit_status {
+        PROBE_EXIT_OK = 0,
+        PROBE_EXIT_THRESHOLD = 1,
+        PROBE_EXIT_MISSING = 2,
+        PROBE_EXIT_ERROR = 3,
+        PROBE_EXIT_MISMATCH = 4,
+};
 
 /* Prints the error in errno for `path`, and returns the exit status for it. A missing path means that the
  * check fails (PROBE_EXIT_MISSING). Any other error, such as a lack of permission, says nothing about the

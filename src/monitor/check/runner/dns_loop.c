@@ -71,7 +71,6 @@ static void on_socket_state(void *user, ares_socket_t fd, int readable, int writ
         if (!readable && !writable) {
                 if (s == NULL)
                         return;
-                uv_poll_stop(&s->poll);
                 uv_close((uv_handle_t *)&s->poll, loop_free_handle_data);
                 *place = NULL;
                 return;

@@ -40,7 +40,6 @@
 /* Minimum time between reports if only the text of a failure changes. */
 #define MESSAGE_REPORT_INTERVAL_MS 1000
 
-static void runner_flush_unchanged_reports(struct runner *r);
 static void runner_poll_writable(struct runner *r, bool wanted);
 
 /* Sends a packet to haven-core. Returns false if haven-core is not reading or has gone away. */
@@ -86,6 +85,14 @@ static void send_or_defer_report(struct scheduled_check *sc)
         if (sc->id < r->first_pending_id)
                 r->first_pending_id = sc->id;
         runner_poll_writable(r, true);
+}
+
+/* Sends the batched reports of unchanged results. */
+static void runner_flush_unchanged_reports(struct runner *r)
+{
+        if (r->unchanged_batch.unchanged_count > 0)
+                runner_send_packet(r, &r->unchanged_batch);
+        r->unchanged_batch.unchanged_count = 0;
 }
 
 /* Adds the check to the batch of unchanged results. If the batch is lost because haven-core is not reading,
@@ -154,14 +161,6 @@ static void runner_send_pending_reports(struct runner *r)
                 }
         r->first_pending_id = UINT32_MAX;
         runner_poll_writable(r, false);
-}
-
-/* Sends the batched reports of unchanged results. */
-static void runner_flush_unchanged_reports(struct runner *r)
-{
-        if (r->unchanged_batch.unchanged_count > 0)
-                runner_send_packet(r, &r->unchanged_batch);
-        r->unchanged_batch.unchanged_count = 0;
 }
 
 /* --- Timing --- */
@@ -371,9 +370,8 @@ static void runner_free(struct runner *r)
                 if (r->backend[i].ops->close != NULL)
                         r->backend[i].ops->close(r->backend[i].shared);
         pattern_clear_cache();
-        uv_poll_stop(&r->poll);
-        close(r->fd);
         uv_close((uv_handle_t *)&r->poll, on_closed);
+        close(r->fd);
         uv_close((uv_handle_t *)&r->keepalive_timer, on_closed);
         uv_close((uv_handle_t *)&r->timer, on_closed);
         uv_close((uv_handle_t *)&r->prepare, on_closed);

@@ -45,15 +45,6 @@ struct echo_message {
 #define ECHO_PAYLOAD_HEADER_SIZE 16
 _Static_assert(sizeof(struct echo_message) == 8 + ECHO_PAYLOAD_HEADER_SIZE, "as it is on the wire");
 
-struct icmp_shared;
-struct probe;
-
-/* An entry in the table of running probes. Each echo request carries its probe's index in this table
- * (`slot`), so that the reply can be matched without a search. */
-struct probe_slot {
-        struct probe *probe; /* NULL if the slot is free. */
-};
-
 struct probe {
         struct icmp_shared *icmp;
         const struct config_check *check;
@@ -89,7 +80,9 @@ struct icmp_shared {
         uv_prepare_t flush;
         int handles; /* Open libuv handles. The struct is freed with the last one. */
         uint16_t id;
-        struct probe_slot *slot;
+        /* The running probes; a free slot is NULL. Each echo request carries its probe's index in this table, so
+         * that the reply can be matched without a search. */
+        struct probe **slot;
         uint32_t slot_count;
         uint32_t *free_slot;
         uint32_t free_count;
@@ -106,7 +99,7 @@ static int allocate_slot(struct icmp_shared *icmp, struct probe *p)
 {
         if (icmp->free_count == 0) {
                 uint32_t count = icmp->slot_count == 0 ? 64 : icmp->slot_count * 2;
-                struct probe_slot *slot = reallocarray(icmp->slot, count, sizeof(*slot));
+                struct probe **slot = reallocarray(icmp->slot, count, sizeof(struct probe *));
                 uint32_t *list;
 
                 if (slot == NULL)
@@ -117,12 +110,12 @@ static int allocate_slot(struct icmp_shared *icmp, struct probe *p)
                         return -ENOMEM;
                 icmp->free_slot = list;
                 while (icmp->slot_count < count) {
-                        icmp->slot[icmp->slot_count].probe = NULL;
+                        icmp->slot[icmp->slot_count] = NULL;
                         icmp->free_slot[icmp->free_count++] = icmp->slot_count++;
                 }
         }
         p->slot = icmp->free_slot[--icmp->free_count];
-        icmp->slot[p->slot].probe = p;
+        icmp->slot[p->slot] = p;
         return 0;
 }
 
@@ -155,7 +148,7 @@ static void probe_free(struct probe *p)
         if (p->queued)
                 remove_from_send_queue(p);
         loop_timer_free(p->send_timer);
-        p->icmp->slot[p->slot].probe = NULL;
+        p->icmp->slot[p->slot] = NULL;
         p->icmp->free_slot[p->icmp->free_count++] = p->slot;
         free(p);
 }
@@ -270,23 +263,12 @@ static void build_echo_request(struct packet_batch *batch, int i, const struct p
                 set_source_address(m, batch->control[i].bytes, &p->check->source);
 }
 
-/* Removes the first probe from the send queue and returns it. */
-static struct probe *pop_send_queue(struct echo_socket *endpoint)
+static void mark_first_queued_probe_sent(struct echo_socket *endpoint, instant now)
 {
         struct probe *p = endpoint->first;
 
         assert(p != NULL);
-        endpoint->first = p->next;
-        if (endpoint->first == NULL)
-                endpoint->last = &endpoint->first;
-        p->queued = false;
-        return p;
-}
-
-static void mark_first_queued_probe_sent(struct echo_socket *endpoint, instant now)
-{
-        struct probe *p = pop_send_queue(endpoint);
-
+        remove_from_send_queue(p);
         p->sent_at[p->sent++] = now;
         if (p->sent == p->check->icmp.packets && p->send_timer != NULL)
                 loop_timer_cancel(p->send_timer);
@@ -296,7 +278,8 @@ static void fail_first_queued_probe(struct echo_socket *endpoint, int error)
 {
         struct probe_result e = {.reason = reason_from_errno(error, false), .detail = error};
 
-        finish_probe(pop_send_queue(endpoint), &e);
+        assert(endpoint->first != NULL);
+        finish_probe(endpoint->first, &e);
 }
 
 /* Sends up to BATCH_SIZE queued echo requests. Returns false if the socket's buffer is full. */
@@ -347,7 +330,7 @@ static void on_flush(uv_prepare_t *prepare)
 static void handle_echo_reply(struct icmp_shared *icmp, const struct echo_message *echo,
                               const struct ip *from, instant now)
 {
-        struct probe *p = echo->slot < icmp->slot_count ? icmp->slot[echo->slot].probe : NULL;
+        struct probe *p = echo->slot < icmp->slot_count ? icmp->slot[echo->slot] : NULL;
         struct probe_result e = {0};
 
         if (p == NULL || p->secret != echo->secret || echo->number >= (uint32_t)p->sent ||
@@ -460,21 +443,13 @@ static void abort_probe(struct probe *p, struct probe_result *ret_result)
 
 static void on_closed(uv_handle_t *handle)
 {
-        struct icmp_shared *icmp = ((struct echo_socket *)handle->data)->icmp;
+        struct icmp_shared *icmp = handle->data;
 
         if (--icmp->handles > 0)
                 return;
         free(icmp->slot);
         free(icmp->free_slot);
         free(icmp);
-}
-
-static void on_flush_closed(uv_handle_t *handle)
-{
-        struct icmp_shared *icmp = handle->data;
-
-        handle->data = &icmp->v4;
-        on_closed(handle);
 }
 
 static void init_echo_socket(struct icmp_shared *icmp, uv_loop_t *loop, int fd, int family,
@@ -520,9 +495,9 @@ static void close_echo_socket(struct echo_socket *endpoint)
 {
         if (endpoint->fd < 0)
                 return;
-        uv_poll_stop(&endpoint->poll);
-        close(endpoint->fd);
+        endpoint->poll.data = endpoint->icmp;
         uv_close((uv_handle_t *)&endpoint->poll, on_closed);
+        close(endpoint->fd);
 }
 
 static void close_icmp(void *shared)
@@ -531,7 +506,7 @@ static void close_icmp(void *shared)
 
         close_echo_socket(&icmp->v4);
         close_echo_socket(&icmp->v6);
-        uv_close((uv_handle_t *)&icmp->flush, on_flush_closed);
+        uv_close((uv_handle_t *)&icmp->flush, on_closed);
 }
 
 const struct probe_ops probe_icmp = {

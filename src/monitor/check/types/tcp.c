@@ -1,5 +1,6 @@
 /* The `tcp` check type of haven-checker. It connects to a TCP port or a Unix socket, and optionally sends a
  * string and matches the response. */
+#include "base/net/socket.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/types/common/pattern_cache.h"
 #include "monitor/check/types/common/tcp_request.h"
@@ -173,8 +174,9 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                 return -ENOMEM;
         probe->connection = (struct tcp_request){.poller = context->poller, .on_done = on_done, .user = user};
         probe->check = check;
-        int fd = check->socket != NULL ? probe_connect_unix(check->socket)
-                                       : probe_connect(&check->ip, check->port, &check->source);
+        int fd = check->socket != NULL
+                         ? socket_connect_unix(check->socket, SOCK_STREAM | SOCK_NONBLOCK, SPAN_ZERO)
+                         : probe_connect(&check->ip, check->port, &check->source);
         return tcp_request_start(&probe->connection, fd, on_ready, ret_probe);
 }
 

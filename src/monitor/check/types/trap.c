@@ -185,9 +185,8 @@ static void free_listener(struct trap_listener *listener)
 {
         if (listener == NULL)
                 return;
-        uv_poll_stop(&listener->poll);
-        close(listener->fd);
         uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
+        close(listener->fd);
 }
 
 /* --- Probes --- */

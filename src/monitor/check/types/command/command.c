@@ -70,9 +70,8 @@ static void stream_close(struct output_stream *s)
 {
         if (s->fd == -1)
                 return;
-        uv_poll_stop(&s->poll);
-        close(s->fd);
         uv_close((uv_handle_t *)&s->poll, on_closed);
+        close(s->fd);
 }
 
 static void probe_free(struct probe *p)
@@ -80,9 +79,8 @@ static void probe_free(struct probe *p)
         stream_close(&p->stdout_stream);
         stream_close(&p->stderr_stream);
         cleanup_close(&p->settings_fd);
-        uv_poll_stop(&p->status_poll);
-        close(p->socket); /* Closing the socket cancels the command if it is still running. */
         uv_close((uv_handle_t *)&p->status_poll, on_closed);
+        close(p->socket); /* Closing the socket cancels the command if it is still running. */
 }
 
 static void finish_probe(struct probe *p, const struct probe_result *result)
@@ -195,8 +193,7 @@ static void evaluate_exit_status(struct probe *p, int status, struct probe_resul
         if (WIFSIGNALED(status)) {
                 result->reason = REASON_KILLED;
                 result->detail = WTERMSIG(status);
-        } else if ((c->type == CHECK_POSTGRESQL || c->type == CHECK_MYSQL) &&
-                   WEXITSTATUS(status) == SQL_PROBE_EXIT_BASE + SQL_PROBE_OTHER_RESULT) {
+        } else if (is_sql_check(p) && WEXITSTATUS(status) == SQL_PROBE_EXIT_BASE + SQL_PROBE_OTHER_RESULT) {
                 result->reason = REASON_MISMATCH;
                 result->detail = 1;
         } else {

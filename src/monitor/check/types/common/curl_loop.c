@@ -59,16 +59,13 @@ static void handle_finished_transfers(struct probe_curl_loop *c)
                 CURL *easy = message->easy_handle;
                 CURLcode code = message->data.result;
                 struct transfer *t = NULL;
-                probe_curl_done_fn *on_done;
-                void *user;
 
                 if (message->msg != CURLMSG_DONE)
                         continue;
                 curl_easy_getinfo(easy, CURLINFO_PRIVATE, (char **)&t);
-                on_done = t->on_done;
-                user = t->user;
+                const struct transfer done = *t;
                 detach_transfer(c, easy);
-                on_done(user, easy, code);
+                done.on_done(done.user, easy, code);
         }
 }
 
@@ -127,7 +124,6 @@ static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, vo
         if (what == CURL_POLL_REMOVE) {
                 if (s == NULL)
                         return 0;
-                uv_poll_stop(&s->poll);
                 uv_close((uv_handle_t *)&s->poll, loop_free_handle_data);
                 curl_multi_assign(c->multi, fd, NULL);
                 return 0;

@@ -2,7 +2,6 @@
 #include "monitor/check/probe.h"
 
 #include "base/cleanup.h"
-#include "base/net/socket.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
 
@@ -52,11 +51,6 @@ int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)
         if (connect(fd, (struct sockaddr *)&to, size) == -1 && errno != EINPROGRESS)
                 return -errno;
         return take_fd(&fd);
-}
-
-int probe_connect_unix(const char *path)
-{
-        return socket_connect_unix(path, SOCK_STREAM | SOCK_NONBLOCK, SPAN_ZERO);
 }
 
 /* A missing socket counts as a refused connection, because it is the usual sign that nothing is listening, and

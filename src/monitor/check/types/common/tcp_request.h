@@ -13,7 +13,7 @@ struct tcp_request {
         void *user;
 };
 
-/* Polls `fd`, the result of probe_connect() or probe_connect_unix(), and takes ownership of it. The caller has set
+/* Polls `fd`, a connecting socket or a negative errno, and takes ownership of it. The caller has set
  * `poller`, `on_done` and `user`. Returns 0, or frees the enclosing probe and returns a negative errno. */
 int tcp_request_start(struct tcp_request *request, int fd, poller_ready_fn *on_ready,
                       struct probe **ret_probe);

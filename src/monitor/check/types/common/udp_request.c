@@ -27,10 +27,9 @@ struct udp_request {
 
 void udp_request_free(struct udp_request *request)
 {
-        uv_poll_stop(&request->poll);
-        close(request->fd);
         loop_timer_free(request->timer);
         uv_close((uv_handle_t *)&request->poll, loop_free_handle_data);
+        close(request->fd);
 }
 
 static void finish_request(struct udp_request *request, const struct probe_result *result)
