@@ -110,10 +110,9 @@ static bool read_ca_file(struct alert_message *m)
 static bool read_message(struct alert_message *m)
 {
         char *text = malloc(INPUT_MESSAGE_SIZE_MAX);
-        json_error_t error;
         size_t n = text ? fread(text, 1, INPUT_MESSAGE_SIZE_MAX, stdin) : 0;
 
-        m->json = text ? json_loadb(text, n, 0, &error) : NULL;
+        m->json = text ? json_loadb(text, n, 0, NULL) : NULL;
         free(text);
         if (!json_is_object(m->json)) {
                 alert_print_failure(
@@ -157,8 +156,7 @@ static void init_curl_handle(struct alert_message *m)
         curl_easy_setopt(m->curl, CURLOPT_TIMEOUT_MS, (long)json_get_integer(m->json, "timeout_ms"));
         curl_easy_setopt(m->curl, CURLOPT_XFERINFOFUNCTION, on_progress);
         curl_easy_setopt(m->curl, CURLOPT_XFERINFODATA, m->curl);
-        curl_easy_setopt(m->curl, CURLOPT_NOPROGRESS,
-                         (long)!json_is_true(json_object_get(m->json, "impatient")));
+        curl_easy_setopt(m->curl, CURLOPT_NOPROGRESS, (long)!json_get_bool(m->json, "impatient"));
         if (m->ca)
                 compat_curl_trust_certificates(m->curl, &ca);
 }
@@ -247,9 +245,9 @@ static int call_webhook(struct alert_message *m)
         return is_permanent_http_error(status) ? ALERT_EXIT_REJECTED : ALERT_EXIT_RETRY_LATER;
 }
 
-/* Writes an entry to the system log and reports whether it was accepted.
- *
- * The entry goes to the systemd journal with searchable fields (https://systemd.io/JOURNAL_NATIVE_PROTOCOL),
+/* --- System log --- */
+
+/* An entry goes to the systemd journal with searchable fields (https://systemd.io/JOURNAL_NATIVE_PROTOCOL),
  * or to syslog if that fails. sd_journal_send(3) and syslog(3) are not used, because they report no error
  * when no log daemon is listening. */
 
@@ -331,8 +329,6 @@ static int system_log_probe(void)
         return send_datagram(JOURNAL_SOCKET_PATH, NULL, 0) == 0 ? 0
                                                                 : send_datagram(SYSLOG_SOCKET_PATH, NULL, 0);
 }
-
-/* --- System log --- */
 
 static int log_notification(const struct alert_message *m, const json_t *one)
 {

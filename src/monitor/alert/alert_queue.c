@@ -41,8 +41,8 @@ struct alert_destination {
         instant retry_at;
         unsigned dropped; /* Notifications dropped since the last successful delivery. */
         instant dropped_at;
-        uint64_t
-                turn_clock; /* On the leader: the version of the record that names another node to deliver. */
+        /* On the leader: the version of the record that names another node to deliver. */
+        uint64_t turn_clock;
         instant turn_ends;
         char last_error[DELIVERY_REASON_SIZE];
 };
@@ -326,7 +326,21 @@ static bool has_turn(struct alert_destination *dest, const struct config_alert *
 
 /* --- Delivery --- */
 
-static void schedule_delivery(struct alert_queue *queue, span after);
+static void on_timer(uv_timer_t *timer)
+{
+        alert_queue_deliver_due(timer->data);
+}
+
+/* Schedules alert_queue_deliver_due() in `after`, unless the timer is already due earlier. */
+static void schedule_delivery(struct alert_queue *queue, span after)
+{
+        uint64_t ms = (uint64_t)span_to_ms(after);
+
+        if (uv_is_active((uv_handle_t *)&queue->timer) && uv_timer_get_due_in(&queue->timer) <= ms)
+                return;
+        uv_update_time(queue->loop);
+        uv_timer_start(&queue->timer, on_timer, ms, 0);
+}
 
 /* Returns the times of the alert's recent deliveries by any node. */
 static struct delivery_history read_delivery_history(const struct alert_queue *queue, const char *alert)
@@ -656,22 +670,6 @@ void alert_queue_deliver_due(struct alert_queue *queue)
                 schedule_delivery(queue, soonest);
 }
 
-static void on_timer(uv_timer_t *timer)
-{
-        alert_queue_deliver_due(timer->data);
-}
-
-/* Schedules alert_queue_deliver_due() in `after`, unless the timer is already due earlier. */
-static void schedule_delivery(struct alert_queue *queue, span after)
-{
-        uint64_t ms = (uint64_t)span_to_ms(after);
-
-        if (uv_is_active((uv_handle_t *)&queue->timer) && uv_timer_get_due_in(&queue->timer) <= ms)
-                return;
-        uv_update_time(queue->loop);
-        uv_timer_start(&queue->timer, on_timer, ms, 0);
-}
-
 void alert_queue_set_peers(struct alert_queue *queue, uint32_t online, int leader)
 {
         queue->online_peers = online;
@@ -715,11 +713,12 @@ int alert_queue_new(uv_loop_t *loop, const struct config *config, int self, stru
                 return -ENOMEM;
         }
         queue->loop = loop;
+        queue->config = config;
+        queue->self = self;
         queue->alert_state = alerts;
         queue->hooks = *hooks;
         queue->leader = self;
         queue->first_retry_delay = span_s(1);
-        alert_queue_reload(queue, config, self);
         uv_timer_init(loop, &queue->timer);
         queue->timer.data = queue;
         *ret_queue = queue;
@@ -793,12 +792,8 @@ void alert_queue_retry_now(struct alert_queue *queue, const char *alert)
 
 void alert_queue_reload(struct alert_queue *queue, const struct config *config, int self)
 {
-        bool first = queue->config == NULL;
-
         queue->config = config;
         queue->self = self;
-        if (first)
-                return;
         erase_orphaned_records(queue);
         free_removed_destinations(queue);
         alert_queue_retry_now(queue, NULL);
@@ -893,20 +888,19 @@ static void append_rate_limit_status(const struct alert_queue *queue, const stru
 
 void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_status)
 {
-        struct alert_queue_status *status = ret_status;
         struct queue_summary q;
 
         summarize_queue(queue, &q);
-        *status = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
+        *ret_status = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
         for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
-                status->dropped += count_recently_dropped(dest, instant_now());
+                ret_status->dropped += count_recently_dropped(dest, instant_now());
                 if (is_delivery_failing(dest))
-                        append_status_error(status, dest->name, dest->last_error);
+                        append_status_error(ret_status, dest->name, dest->last_error);
         }
         for (size_t i = 0; i < queue->config->alert_count; i++)
                 if (q.pending_flags[i] != 0)
                         append_rate_limit_status(queue, &queue->config->alert[i],
-                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, status);
+                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, ret_status);
 }
 
 /* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed

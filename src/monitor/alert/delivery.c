@@ -36,9 +36,8 @@ struct delivery {
         char *program; /* The user's alert program, or NULL for haven-alert. */
         struct child *child;
         struct loop_timer *timer;
-        int output; /* Read end of the child's output pipe, or -1 if there is none. */
-        bool timed_out;
-        /* The child was killed because it exceeded the timeout. */
+        int output;     /* Read end of the child's output pipe, or -1 if there is none. */
+        bool timed_out; /* The child was killed because it exceeded the timeout. */
         delivery_done_fn *on_done;
         void *user;
 };
@@ -50,29 +49,21 @@ struct child_invocation {
         char variable[ENV_VARIABLES_MAX][ENV_VARIABLE_SIZE];
         char *environment[ENV_VARIABLES_MAX + 1];
         char group[NAME_SIZE], service[NAME_SIZE], when[24]; /* Storage for the strings in `argv`. */
+        char *hosts;                                         /* Likewise, but allocated; or NULL. */
         size_t variable_count;
         int input;
         int output; /* Write end of the output pipe, or 0 to use haven-core's standard error. */
 };
 
-/* Returns true if alerts of this type can combine several notifications into one message. */
-static bool delivery_supports_batching(enum alert_type kind)
+/* Returns true if the alert runs the user's program, which takes one notification, instead of haven-alert. */
+static bool runs_user_program(const struct config_alert *a)
 {
-        switch (kind) {
-        case ALERT_EXEC:
-        case ALERT_MON: return false;
-        case ALERT_MAIL:
-        case ALERT_WEBHOOK:
-        case ALERT_JOURNAL: return true;
-        case ALERT_TYPE_COUNT: break;
-        }
-        assert(!"a kind of alert");
-        return false;
+        return a->type == ALERT_EXEC || a->type == ALERT_MON;
 }
 
 size_t delivery_max_batch_size(const struct config_alert *a)
 {
-        if (!delivery_supports_batching(a->type) || a->body)
+        if (runs_user_program(a) || a->body)
                 return 1;
         return a->type == ALERT_WEBHOOK && a->style != WEBHOOK_HAVEN ? chat_max_batch_size(a->style)
                                                                      : DELIVERY_BATCH_MAX;
@@ -148,7 +139,7 @@ static char *format_mon_hosts(const struct config *config, const struct notifica
 /* Prepares the arguments, environment and input for an alert program that was written for the monitoring
  * daemon mon (mon(8), "ALERT PROGRAMS"). A notification that is not about a monitored service uses "haven" as
  * mon's host group and its event type as the service. */
-static int prepare_mon_alert(const struct delivery_setup *s, struct child_invocation *c, char **ret_hosts)
+static int prepare_mon_alert(const struct delivery_setup *s, struct child_invocation *c)
 {
         const struct notification *n = s->notifications;
         bool down = n->event == ALERT_DOWN || n->event == ALERT_FAILING || n->event == ALERT_FLAPPING ||
@@ -158,15 +149,15 @@ static int prepare_mon_alert(const struct delivery_setup *s, struct child_invoca
         struct notification_subject parts;
         char text[NOTIFICATION_TEXT_SIZE + 160];
         notification_split_subject(n, &parts);
-        *ret_hosts = format_mon_hosts(s->config, n, &parts);
-        if (*ret_hosts == NULL)
+        c->hosts = format_mon_hosts(s->config, n, &parts);
+        if (c->hosts == NULL)
                 return -ENOMEM;
         text_copy(c->group, sizeof(c->group), parts.watch[0] ? parts.watch : "haven");
         text_copy(c->service, sizeof(c->service), parts.service[0] ? parts.service : n->kind);
         snprintf(c->when, sizeof(c->when), "%lld", (long long)(n->wall_us / 1000000));
         add_argument(c, s->alert->argv[0]);
-        for (const char *const *word = (const char *const[]){"-s", c->service, "-g", c->group, "-h",
-                                                             *ret_hosts, "-t", c->when, NULL};
+        for (const char *const *word = (const char *const[]){"-s", c->service, "-g", c->group, "-h", c->hosts,
+                                                             "-t", c->when, NULL};
              *word != NULL; word++)
                 add_argument(c, *word);
         if (up)
@@ -332,15 +323,14 @@ static int prepare_helper_invocation(const struct delivery_setup *s, struct chil
         return 0;
 }
 
-static int prepare_invocation(const struct delivery_setup *s, struct child_invocation *c, char **ret_hosts,
-                              int *ret_output)
+static int prepare_invocation(const struct delivery_setup *s, struct child_invocation *c, int *ret_output)
 {
         if (is_probe(s))
                 return prepare_helper_invocation(s, c, ret_output);
-        assert(s->alert->argv || (s->alert->type != ALERT_EXEC && s->alert->type != ALERT_MON));
+        assert(s->alert->argv || !runs_user_program(s->alert));
         switch (s->alert->type) {
         case ALERT_EXEC: return prepare_exec_alert(s, c);
-        case ALERT_MON: return prepare_mon_alert(s, c, ret_hosts);
+        case ALERT_MON: return prepare_mon_alert(s, c);
         case ALERT_MAIL:
         case ALERT_WEBHOOK:
         case ALERT_JOURNAL: return prepare_helper_invocation(s, c, ret_output);
@@ -448,7 +438,7 @@ static int spawn_child(const struct delivery_setup *s, struct child_invocation *
         int r = child_start(&setup, &d->child);
         if (r != 0)
                 return r;
-        if (is_probe(s) || delivery_supports_batching(s->alert->type))
+        if (is_probe(s) || !runs_user_program(s->alert))
                 timeout = span_add(timeout, TIMEOUT_GRACE);
         loop_timer_start(d->timer, timeout, SPAN_ZERO);
         return 0;
@@ -458,7 +448,6 @@ int delivery_start(const struct delivery_setup *s, struct delivery **ret_deliver
 {
         struct child_invocation *c = calloc(1, sizeof(*c));
         struct delivery *d = calloc(1, sizeof(*d));
-        char *hosts = NULL;
         int r = -ENOMEM;
 
         assert(s->count <= delivery_max_batch_size(s->alert));
@@ -476,14 +465,14 @@ int delivery_start(const struct delivery_setup *s, struct delivery **ret_deliver
         if (s->alert->argv && !is_probe(s) && !(d->program = strdup(s->alert->argv[0])))
                 r = -ENOMEM;
         else
-                r = prepare_invocation(s, c, &hosts, &d->output);
+                r = prepare_invocation(s, c, &d->output);
         if (r == 0)
                 r = spawn_child(s, c, d);
         cleanup_close(&c->input);
         if (c->output > 0)
                 close(c->output);
+        free(c->hosts);
         free(c);
-        free(hosts);
         if (r != 0)
                 delivery_free(d);
         else

@@ -15,11 +15,10 @@
 
 struct delivery_history {
         size_t count;
+        /* Oldest first. When the array is full, two adjacent entries are merged into the later one. */
         struct {
                 int64_t wall_us;
                 uint16_t messages;
-                /* Oldest first. When the array is full, two adjacent entries are merged into the later
-                 * one. */
         } entry[DELIVERY_HISTORY_ENTRIES];
 };
 

@@ -59,10 +59,9 @@ struct watch_target {
         int64_t since_wall_us;
         enum watch_target_state check[CHECKS_MAX];
         struct failure_streak streak[CHECKS_MAX];
-        int failed_count;
-        /* The number of entries in `failed_at`, which holds the times of the latest failures that this node
-         * has seen, newest first. */
+        /* The times of the latest failures that this node has seen, newest first. */
         instant failed_at[ALERT_AFTER_COUNT_MAX];
+        int failed_count;                  /* The number of entries in `failed_at`. */
         char text[WATCH_TARGET_TEXT_SIZE]; /* The latest message from the service's checks. */
         /* The service was already down when this node took over its monitoring, and has been down ever
          * since. */

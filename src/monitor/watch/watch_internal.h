@@ -20,6 +20,8 @@ struct watches {
 /* Returns true if the alert applies to the service. */
 bool watch_alert_applies_to(const struct watches *w, const struct config_alert *a,
                             const struct watch_target *t);
+/* Returns true if the service is not failing, has not changed recently, and no alert awaits its recovery. */
+bool watch_target_is_settled(const struct watch_target *t);
 /* Makes every check of the service continue counting from `failures` consecutive failures that were seen
  * earlier, for example on another node. */
 void watch_inherit_failure_streak(struct watch_target *t, int failures);

@@ -221,12 +221,12 @@ static void detect_flapping(const struct notify_context *ctx, struct watch_targe
         }
 }
 
-static bool was_any_alert_notified(const struct watch_target *t)
+bool watch_target_is_settled(const struct watch_target *t)
 {
         for (int i = 0; i < ALERTS_MAX; i++)
                 if (t->incident.notify_state[i].notified)
-                        return true;
-        return false;
+                        return false;
+        return !watch_target_is_failing(t) && !t->incident.flapping && t->incident.transition_count == 0;
 }
 
 /* Sends the notifications that are due for one service. Returns true if the service must be evaluated again
@@ -237,8 +237,7 @@ static bool send_due_target_notifications(const struct notify_context *ctx, stru
         const struct config_service *c = &w->config->watch[t->watch].service[t->service];
         instant now = ctx->time->now;
 
-        if (!watch_target_is_failing(t) && !t->incident.flapping && t->incident.transition_count == 0 &&
-            !was_any_alert_notified(t))
+        if (watch_target_is_settled(t))
                 return false;
         bool quiet = watches_find_suppression(w, t, SUPPRESSION_DISABLED, now) != NULL ||
                      watches_find_suppression(w, t, SUPPRESSION_SILENCED, now) != NULL;

@@ -23,12 +23,8 @@ size_t watch_encode_target(const struct watches *w, size_t i, uint8_t bytes[stat
         const struct watch_target *t = &w->targets[i];
         char name[WATCH_TARGET_NAME_SIZE];
         struct writer out;
-        bool notified = false;
 
-        for (int a = 0; a < ALERTS_MAX; a++)
-                notified |= t->incident.notify_state[a].notified;
-        if (!watch_target_is_failing(t) && !t->incident.flapping && !notified &&
-            t->incident.transition_count == 0)
+        if (watch_target_is_settled(t))
                 return 0;
         writer_init(&out, bytes, WATCH_RECORD_MAX);
         writer_put_u8(&out, RECORD_VERSION);
