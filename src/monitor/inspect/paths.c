@@ -218,7 +218,7 @@ static bool compare_path(struct inspection *in, const struct program *p, const c
                 return inspect_report(in, "mount-differs", p, PATH_FORMAT("mount %s", path),
                                       "%s uses a file system at this path on %s, but none is mounted on %s",
                                       p->object, owner, in->self);
-        json_t *own = describe_path(path, &st);
+        json_auto_t *own = describe_path(path, &st);
         const char *condition = json_get_string(own, "condition");
         bool is_unusable = condition[0] && !json_has_string(other, "condition", condition);
         bool is_closed = has_less_access(own, other);
@@ -232,7 +232,6 @@ static bool compare_path(struct inspection *in, const struct program *p, const c
                                st.st_mode & 0777, json_get_string(other, "user"),
                                json_get_string(other, "group"),
                                (unsigned)json_get_integer(other, "mode") & 0777, owner);
-        json_decref(own);
         return is_unusable || is_closed;
 }
 

@@ -85,20 +85,17 @@ static json_t *query_unit(const char *unit, const char *interface, const char *n
 const char *unit_state(const char *unit, const char *name)
 {
         static char text[32];
-        json_t *value = query_unit(unit, SYSTEMD_NAME ".Unit", name);
+        json_auto_t *value = query_unit(unit, SYSTEMD_NAME ".Unit", name);
 
         text_copy(text, sizeof(text), json_is_string(value) ? json_string_value(value) : "");
-        json_decref(value);
         return text;
 }
 
 json_t *unit_command_line(const char *name)
 {
-        json_t *commands = query_unit(name, SYSTEMD_NAME ".Service", "ExecStart");
-        json_t *words = json_incref(json_array_get(json_array_get(commands, 0), 1));
+        json_auto_t *commands = query_unit(name, SYSTEMD_NAME ".Service", "ExecStart");
 
-        json_decref(commands);
-        return words;
+        return json_incref(json_array_get(json_array_get(commands, 0), 1));
 }
 
 /* --- The command and its environment --- */
@@ -153,13 +150,12 @@ static void append_expanded(json_t *argv, const char *word, const json_t *enviro
 
 static void load_unit(struct program *p, const char *name)
 {
-        json_t *pairs = query_unit(name, "", NULL);
+        json_auto_t *pairs = query_unit(name, "", NULL);
 
         p->unit = json_object();
         for (size_t i = 0; i < json_array_size(pairs); i++)
                 json_object_set(p->unit, string_at(json_array_get(pairs, i), 0),
                                 json_array_get(json_array_get(pairs, i), 1));
-        json_decref(pairs);
         if (!json_has_string(p->unit, "LoadState", "loaded")) {
                 json_decref(p->unit);
                 p->unit = NULL;

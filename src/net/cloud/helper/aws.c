@@ -214,10 +214,9 @@ static bool call_ec2_action(struct cloud_job *j, enum aws_mode mode, const char 
 static json_t *call_describe_action(struct cloud_job *j, const char *action, const char *parameters,
                                     const char *name)
 {
-        json_t *xml = aws_call(j, AWS_READ, action, parameters),
-               *list = json_incref(json_object_get(xml, name));
+        json_auto_t *xml = aws_call(j, AWS_READ, action, parameters);
+        json_t *list = json_incref(json_object_get(xml, name));
 
-        json_decref(xml);
         if (!list)
                 cloud_job_fail(j, CLOUD_FAILED, "the response of AWS to %s has no %s", action, name);
         return list;
@@ -421,7 +420,7 @@ static bool route_read_assignment(struct cloud_job *j)
                 tables = describe_route_tables(j, "&Filter.1.Name=route-table-id", "Filter.1.Value");
         for (uint32_t i = 0; tables && i < s->route_table_count; i++) {
                 const json_t *route = find_route(j, tables, s->route_table[i]);
-                bool active = strcmp(json_get_string(route, "state"), "active") == 0;
+                bool active = json_has_string(route, "state", "active");
                 if (!route)
                         cloud_job_fail(j, CLOUD_REFUSED,
                                        "the route table %s has no route for %s/%zu; create the route",
@@ -445,7 +444,7 @@ static bool replace_route(struct cloud_job *j, enum aws_mode mode, const char *t
 static bool route_check_assignable(struct cloud_job *j)
 {
         json_auto_t *list = describe_own_interface(j);
-        bool ok = strcmp(json_get_string(json_array_get(list, 0), "sourceDestCheck"), "false") == 0;
+        bool ok = json_has_string(json_array_get(list, 0), "sourceDestCheck", "false");
 
         if (!ok)
                 return cloud_job_fail(

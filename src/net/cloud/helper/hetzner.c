@@ -104,13 +104,13 @@ static bool record_api_action_status(struct cloud_job *j, json_t *json)
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
         bool ok = json != NULL;
 
-        j->reply.aborted = strcmp(json_get_string(action, "status"), "error") == 0;
+        j->reply.aborted = json_has_string(action, "status", "error");
         if (j->reply.aborted)
                 ok = cloud_job_fail(j, CLOUD_FAILED, "the action %s failed at Hetzner Cloud: %s: %s",
                                     json_get_string(action, "command"), json_get_string(error, "code"),
                                     json_get_string(error, "message"));
         j->cache->action[0] = '\0';
-        if (strcmp(json_get_string(action, "status"), "running") == 0)
+        if (json_has_string(action, "status", "running"))
                 format_id_member(action, "id", j->cache->action);
         json_decref(json);
         return ok;
@@ -290,17 +290,15 @@ static json_t *get_own_server(struct cloud_job *j)
 
         if (!find_own_server_id(j) || !cloud_job_get_mac(j, mac))
                 return NULL;
-        json_t *json = call_api(j, NULL, NULL, "/servers/%s", j->cache->own_id),
-               *server = json_incref(json_object_get(json, "server"));
-        json_decref(json);
+        json_auto_t *json = call_api(j, NULL, NULL, "/servers/%s", j->cache->own_id);
+        json_t *server = json_object_get(json, "server");
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
                 if (strcasecmp(json_get_string(attachment, "mac_address"), mac) == 0 &&
                     format_id_member(attachment, "network", j->cache->network)[0])
-                        return server;
+                        return json_incref(server);
         cloud_job_fail(j, server ? CLOUD_REFUSED : CLOUD_FAILED,
                        "%s is not an interface of this server in a private network of Hetzner Cloud",
                        j->vip->device);
-        json_decref(server);
         return NULL;
 }
 
@@ -408,7 +406,7 @@ static bool change_alias_ips(struct cloud_job *j, const json_t *server, bool add
 static bool alias_assign(struct cloud_job *j)
 {
         uint32_t moved = (2U << j->companion_count) - 1;
-        json_t *own = get_own_server(j), *other = NULL;
+        json_auto_t *own = get_own_server(j), *other = NULL;
         bool ok = own != NULL;
 
         if (ok && wanted_aliases_of(j, own) != moved)
@@ -418,8 +416,6 @@ static bool alias_assign(struct cloud_job *j)
                 moved = wanted_aliases_of(j, other);
         j->reply.accepted = ok && !other;
         j->reply.companions = ok ? moved >> 1 : 0;
-        json_decref(other);
-        json_decref(own);
         return ok;
 }
 

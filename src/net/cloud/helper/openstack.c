@@ -55,8 +55,8 @@ static bool find_network_service(struct cloud_job *j, const json_t *catalog)
 
         for (size_t s = 0; (service = json_array_get(catalog, s)); s++)
                 for (size_t e = 0; (endpoint = json_array_get(json_object_get(service, "endpoints"), e)); e++)
-                        if (strcmp(json_get_string(service, "type"), "network") == 0 &&
-                            strcmp(json_get_string(endpoint, "interface"), "public") == 0 &&
+                        if (json_has_string(service, "type", "network") &&
+                            json_has_string(endpoint, "interface", "public") &&
                             (!region[0] || strcmp(json_get_string(endpoint, "region_id"), region) == 0)) {
                                 url = json_get_string(endpoint, "url");
                                 count++;
@@ -79,8 +79,7 @@ static bool find_network_service(struct cloud_job *j, const json_t *catalog)
 
 static bool has_only_reader_role(const json_t *roles)
 {
-        return json_array_size(roles) == 1 &&
-               strcmp(json_get_string(json_array_get(roles, 0), "name"), "reader") == 0;
+        return json_array_size(roles) == 1 && json_has_string(json_array_get(roles, 0), "name", "reader");
 }
 
 static bool log_in(struct cloud_job *j)
@@ -166,12 +165,12 @@ static json_t *list_collection(struct cloud_job *j, const char *collection, cons
         char path[PATH_SIZE];
 
         text_format(path, sizeof(path), "/%s?%s=%s", collection, attribute, value);
-        json_t *json = call_network_api(j, path, NULL), *entries = json_object_get(json, collection);
-        entries = json_is_array(entries) ? json_incref(entries) : NULL;
-        json_decref(json);
-        if (!entries)
-                cloud_job_fail(j, CLOUD_FAILED, "OpenStack sent no list of %s", collection);
-        return entries;
+        json_auto_t *json = call_network_api(j, path, NULL);
+        json_t *entries = json_object_get(json, collection);
+        if (json_is_array(entries))
+                return json_incref(entries);
+        cloud_job_fail(j, CLOUD_FAILED, "OpenStack sent no list of %s", collection);
+        return NULL;
 }
 
 static const char *first_ipv4(const json_t *port)
