@@ -9,7 +9,6 @@
 #include "monitor/check/icmp_socket.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/icmp.h>
 #include <netinet/icmp6.h>
 #include <stdlib.h>

@@ -14,7 +14,6 @@
 #include "net/heartbeat/key.h"
 
 #include <limits.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #define ERROR_SIZE 512

@@ -13,7 +13,6 @@
 #include <limits.h>
 #include <mntent.h>
 #include <pwd.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <ares.h>
-#include <stdbool.h>
 #include <uv.h>
 
 #define DNS_LOOP_SOCKETS_MAX 8

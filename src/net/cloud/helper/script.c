@@ -10,7 +10,6 @@
 #include "net/cloud/helper/job.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/mman.h>

@@ -205,8 +205,7 @@ static void vip_resource_destroy(struct resource *r)
         bgp_announcement_free(as_address_resource(r)->bgp);
         if (as_address_resource(r)->provider)
                 address_provider_free(as_address_resource(r)->provider);
-        if (as_address_resource(r)->address)
-                address_free(as_address_resource(r)->address);
+        address_free(as_address_resource(r)->address);
 }
 
 static void vip_resource_start(struct resource *r)

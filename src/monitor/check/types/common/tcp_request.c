@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 int tcp_request_start(struct tcp_request *request, int fd, poller_ready_fn *on_ready,
                       struct probe **ret_probe)
