@@ -80,9 +80,8 @@ static void close_socket(struct ping_socket **endpoint)
 {
         if (*endpoint == NULL)
                 return;
-        uv_poll_stop(&(*endpoint)->poll);
-        close((*endpoint)->fd);
         uv_close((uv_handle_t *)&(*endpoint)->poll, loop_free_handle_data);
+        close((*endpoint)->fd);
         *endpoint = NULL;
 }
 
@@ -306,8 +305,7 @@ int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, spa
         query->retry_interval = (span){timeout.us / PING_ATTEMPTS};
         uv_timer_init(p->loop, &query->timer);
         query->timer.data = query;
-        query->next = p->queries;
-        p->queries = query;
+        LL_PREPEND(p->queries, query);
         p->query_count++;
         send_echo_requests(query);
         uv_timer_start(&query->timer, on_query_timer, (uint64_t)span_to_ms(query->retry_interval), 0);

@@ -110,7 +110,8 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
         const json_t *groups = json_object_get(in->request, "groups");
         const json_t *seen_by_peer =
                 json_object_get(json_object_get(json_object_get(peer, "description"), "admitted"), in->self);
-        json_t *wanted = json_object(), *admitted = json_object(), *group;
+        json_auto_t *wanted = json_object(), *admitted = json_object();
+        json_t *group;
         const char *port;
         char object[32];
 
@@ -137,8 +138,6 @@ static void compare_firewalls(struct inspection *in, const char *node, const jso
                                        "the firewall of %s blocks TCP port %s, but that of %s admits it",
                                        in->self, port, node);
         }
-        json_decref(wanted);
-        json_decref(admitted);
 }
 
 /* --- Ping --- */

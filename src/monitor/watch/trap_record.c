@@ -2,7 +2,6 @@
 #include "monitor/watch/trap_record.h"
 
 #include "base/bytes.h"
-#include "base/text.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -48,11 +47,9 @@ const char *trap_record_format_name(const struct watches *w, const struct watch_
                                     char text[static TRAP_RECORD_NAME_SIZE])
 {
         char name[WATCH_TARGET_NAME_SIZE];
-        size_t n;
 
-        text_copy(text, TRAP_RECORD_NAME_SIZE, watch_target_name(w, t, name));
-        n = strlen(text);
-        snprintf(text + n, TRAP_RECORD_NAME_SIZE - n, "/%s", watches_get_check_name(w, t, check));
+        snprintf(text, TRAP_RECORD_NAME_SIZE, "%s/%s", watch_target_name(w, t, name),
+                 watches_get_check_name(w, t, check));
         return text;
 }
 

@@ -155,10 +155,9 @@ static int exec_command(const void *user)
 
 static struct running_command *find_command_by_pid(pid_t pid)
 {
-        struct running_command *r = host_state.runs;
+        struct running_command *r;
 
-        while (r != NULL && r->pid != pid)
-                r = r->next;
+        LL_SEARCH_SCALAR(host_state.runs, r, pid, pid);
         return r;
 }
 
@@ -259,8 +258,7 @@ static int monitor_child(pid_t pid, uint64_t key, int socket)
         r->key = key;
         r->pid = pid;
         r->socket = socket;
-        r->next = host_state.runs;
-        host_state.runs = r;
+        LL_PREPEND(host_state.runs, r);
         host_state.count++;
         return 0;
 }

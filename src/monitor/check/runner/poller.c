@@ -58,9 +58,8 @@ void poller_free(struct poller *p)
 {
         if (p == NULL)
                 return;
-        uv_poll_stop(&p->poll);
-        close(p->epoll);
         uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
+        close(p->epoll);
 }
 
 int poller_add(struct poller *p, struct polled_socket *polled, int fd, poller_ready_fn *on_ready)

@@ -119,9 +119,8 @@ static void probe_free(struct probe *p)
                 free(p);
                 return;
         }
-        uv_poll_stop(&p->poll);
-        close(p->fd);
         uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
+        close(p->fd);
 }
 
 static void finish_probe(void *user, const struct probe_result *result)

@@ -140,11 +140,10 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 static void close_listener(struct neighbor_listener *listener)
 {
         LL_DELETE(*listener->all, listener);
-        uv_poll_stop(&listener->poll);
+        uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
         cleanup_close(&listener->fd);
         while (listener->multicast_fd_count > 0)
                 close(listener->multicast_fd[--listener->multicast_fd_count]);
-        uv_close((uv_handle_t *)&listener->poll, loop_free_handle_data);
 }
 
 static int open_listener(uv_loop_t *loop, struct neighbor_listener **all, unsigned ifindex,

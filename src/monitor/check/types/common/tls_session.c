@@ -13,10 +13,9 @@
 
 static void probe_free(struct probe *p)
 {
-        uv_poll_stop(&p->poll);
+        uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
         SSL_free(p->ssl); /* This does not close a descriptor that was set with SSL_set_fd(). */
         close(p->fd);
-        uv_close((uv_handle_t *)&p->poll, loop_free_handle_data);
 }
 
 bool tls_session_is_connecting(const struct probe *p)
