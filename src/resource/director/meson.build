@@ -3,7 +3,7 @@ director_lib = static_library(
   'loopback_vip.c', 'plan.c', 'plan_files.c', 'problems.c', 'saved_state.c', 'server_farm.c', 'standby_table.c',
   'ipvs/backend.c', 'ipvs/ipvs.c', 'ipvs/sync.c',
   'ldirectord/convert_checks.c', 'ldirectord/convert_plan.c', 'ldirectord/keywords.c', 'ldirectord/parse_address.c',
-  'ldirectord/parser.c', 'ldirectord/service_keywords.c', 'nft/backend.c', 'nft/digest.c', 'nft/events.c', 'nft/job.c', 'nft/protocol.c', 'nft/ruleset.c', 'nft/slots.c',
+  'ldirectord/parser.c', 'nft/backend.c', 'nft/digest.c', 'nft/events.c', 'nft/job.c', 'nft/protocol.c', 'nft/ruleset.c', 'nft/slots.c',
   dependencies: [base, child, config, monitor, problem, vip, mnl, uv], c_args: optimize_sanitized)
 director = declare_dependency(link_with: director_lib, dependencies: [base, child, config, monitor, problem, vip, mnl, uv], include_directories: inc)
 

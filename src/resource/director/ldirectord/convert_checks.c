@@ -111,16 +111,13 @@ static int set_expected_response_regex(const struct check_builder *builder, char
                                        const char *perl)
 {
         bool plain = strcmp(frame, "%s") == 0 && perl[strcspn(perl, "\\^$.[]|()?*+{}")] == '\0';
-        char why[160], text[200], *framed = malloc(strlen(frame) + strlen(perl) + 1);
-
-        if (!framed)
-                return -ENOMEM;
         const char *hole = strstr(frame, "%s");
+        char why[160], text[200];
+
         assert(hole);
-        sprintf(framed, "%.*s%s%s", (int)(hole - frame), frame, perl, hole + 2);
         free(*field);
-        int n = asprintf(field, "%s%s", plain ? "" : PERL_REGEX_BYTES_PREFIX, framed);
-        free(framed);
+        int n = asprintf(field, "%s%.*s%s%s", plain ? "" : PERL_REGEX_BYTES_PREFIX, (int)(hole - frame),
+                         frame, perl, hole + 2);
         if (n == -1) {
                 *field = NULL;
                 return -ENOMEM;
@@ -208,25 +205,20 @@ static int build_proxy_check(const struct check_builder *builder, struct config_
                                            get_expected_response(builder));
 }
 
-static int set_login(const struct check_builder *builder, struct config_check *c)
+static int build_login_check(const struct check_builder *builder, struct config_check *c)
 {
+        if (c->type == CHECK_SMTP)
+                return 0; /* An SMTP check does not log in. */
         int error = replace_string(&c->login.user, builder->service->login);
 
         c->login.tls = service_types[builder->type_index].tls ? LOGIN_TLS_TLS : LOGIN_TLS_NONE;
         return error ? error : replace_string(&c->login.password, builder->service->passwd);
 }
 
-static int build_login_check(const struct check_builder *builder, struct config_check *c)
-{
-        if (c->type == CHECK_SMTP)
-                return 0; /* An SMTP check does not log in. */
-        return set_login(builder, c);
-}
-
 /* Builds an FTP check. The check fetches a file only if `request` names one. */
 static int build_ftp_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = set_login(builder, c);
+        int error = build_login_check(builder, c);
 
         if (!error)
                 error = replace_string(&c->login.path, get_request(builder) + 1);
@@ -238,7 +230,7 @@ static int build_ftp_check(const struct check_builder *builder, struct config_ch
 
 static int build_ldap_check(const struct check_builder *builder, struct config_check *c)
 {
-        int error = builder->service->login && builder->service->passwd ? set_login(builder, c) : 0;
+        int error = builder->service->login && builder->service->passwd ? build_login_check(builder, c) : 0;
 
         c->login.tls = service_types[builder->type_index].tls ? LOGIN_TLS_TLS : LOGIN_TLS_NONE;
         return error ? error : replace_string(&c->login.base, get_request(builder) + 1);

@@ -22,13 +22,6 @@ struct plan_builder {
         struct ldirectord_error *error;
 };
 
-static int set_error(const struct plan_builder *builder, int line, const char *format, const char *what)
-{
-        builder->error->line = line;
-        snprintf(builder->error->text, sizeof(builder->error->text), "%s%s", format, what);
-        return -EINVAL;
-}
-
 /* Parses `schedflags`, a comma-separated list of flag names, as for ipvsadm's option -b
  * (parse_sched_flags()). */
 static int parse_scheduler_flags(const struct plan_builder *builder, const char *text, uint32_t *ret_flags)
@@ -48,8 +41,12 @@ static int parse_scheduler_flags(const struct plan_builder *builder, const char 
                 while (i < ARRAY_SIZE(known) &&
                        (strlen(known[i].name) != n || strncmp(text, known[i].name, n) != 0))
                         i++;
-                if (i == ARRAY_SIZE(known))
-                        return set_error(builder, builder->from->line, "unknown scheduler flag: ", text);
+                if (i == ARRAY_SIZE(known)) {
+                        builder->error->line = builder->from->line;
+                        snprintf(builder->error->text, sizeof(builder->error->text),
+                                 "unknown scheduler flag: %s", text);
+                        return -EINVAL;
+                }
                 *ret_flags |= known[i].flag;
         }
         return 0;

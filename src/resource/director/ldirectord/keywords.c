@@ -5,7 +5,6 @@
 #include "base/array.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "resource/director/ldirectord/parse_address.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -14,66 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define COMMON_FIELD(field)                                                                                  \
-        .global_offset = offsetof(struct ldirectord_file, common.field),                                     \
-        .service_offset = offsetof(struct ldirectord_service, common.field)
-#define GLOBAL_FIELD(field)  .global_offset = offsetof(struct ldirectord_file, field)
-#define SERVICE_FIELD(field) .service_offset = offsetof(struct ldirectord_service, field)
-
-const struct ldirectord_keyword ldirectord_keywords[] = {
-        {"checktimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checktimeout)},
-        {"negotiatetimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER,
-         COMMON_FIELD(negotiatetimeout)},
-        {"checkinterval", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checkinterval)},
-        {"checkcount", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checkcount)},
-        {"failurecount", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(failurecount)},
-        {"quiescent", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_YES_NO, COMMON_FIELD(quiescent)},
-        {"cleanstop", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_YES_NO, COMMON_FIELD(cleanstop)},
-        {"fallbackcommand", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, COMMON_FIELD(fallbackcommand)},
-        {"emailalertfreq", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_NUMBER, COMMON_FIELD(emailalertfreq)},
-        {"emailalertstatus", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(emailalertstatus)},
-        {"emailalert", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, COMMON_FIELD(emailalert)},
-        {"smtp", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(smtp)},
-        {"fallback", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(fallback)},
-        {"fallback6", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(fallback)},
-        {"autoreload", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(autoreload)},
-        {"fork", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(fork)},
-        {"supervised", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(supervised)},
-        {"readdquiescent", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(readdquiescent)},
-        {"callback", SCOPE_GLOBAL, SYNTAX_QUOTED_OR_EMPTY, GLOBAL_FIELD(callback)},
-        {"logfile", SCOPE_GLOBAL, SYNTAX_QUOTED_OR_EMPTY, GLOBAL_FIELD(logfile)},
-        {"execute", SCOPE_GLOBAL, SYNTAX_CUSTOM, 0, 0},
-        {"maintenancedir", SCOPE_GLOBAL, SYNTAX_TEXT, GLOBAL_FIELD(maintenancedir)},
-        {"emailalertfrom", SCOPE_GLOBAL, SYNTAX_TEXT, GLOBAL_FIELD(emailalertfrom)},
-        {"timeout", SCOPE_GLOBAL, SYNTAX_OBSOLETE, 0, 0},
-        {"connecttimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_OBSOLETE, 0, 0},
-        {"real", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"real6", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"checktype", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"service", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"checkcommand", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(checkcommand)},
-        {"checkport", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"request", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(request)},
-        {"receive", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(receive)},
-        {"httpmethod", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"virtualhost", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(virtualhost)},
-        {"login", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(login)},
-        {"passwd", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(passwd)},
-        {"database", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(database)},
-        {"secret", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(secret)},
-        {"load", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"scheduler", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"schedflags", SCOPE_SERVICE, SYNTAX_TEXT, SERVICE_FIELD(schedflags)},
-        {"persistent", SCOPE_SERVICE, SYNTAX_NUMBER, SERVICE_FIELD(persistent)},
-        {"netmask", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"protocol", SCOPE_SERVICE, SYNTAX_CUSTOM, 0, 0},
-        {"ops", SCOPE_SERVICE, SYNTAX_YES_NO, SERVICE_FIELD(ops)},
-        {"monitorfile", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(monitorfile)},
-        {"servicename", SCOPE_SERVICE, SYNTAX_TEXT_OR_EMPTY, SERVICE_FIELD(servicename)},
-        {"comment", SCOPE_SERVICE, SYNTAX_TEXT_OR_EMPTY, SERVICE_FIELD(comment)},
-};
-const size_t ldirectord_keyword_count = ARRAY_SIZE(ldirectord_keywords);
 
 int ldirectord_set_error(struct ldirectord_parser *parser, const char *format, ...)
 {
@@ -107,7 +46,9 @@ int ldirectord_set_string(char **field, const char *text, size_t n)
         return *field ? 0 : -ENOMEM;
 }
 
-bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n)
+/* If `value` starts with '"', finds the text between that quote and the last '"'. Returns false if the value
+ * is not quoted. */
+static bool unquote(const char *value, const char **ret_text, size_t *ret_n)
 {
         const char *end = strrchr(value, '"');
 
@@ -148,7 +89,7 @@ static int parse_string(struct ldirectord_parser *parser, const struct ldirector
         const char *text = value;
         size_t n = strlen(value);
         bool plain = keyword->syntax == SYNTAX_TEXT || keyword->syntax == SYNTAX_TEXT_OR_EMPTY;
-        bool quoted = !plain && ldirectord_unquote(value, &text, &n);
+        bool quoted = !plain && unquote(value, &text, &n);
 
         if ((keyword->syntax == SYNTAX_QUOTED || keyword->syntax == SYNTAX_QUOTED_OR_EMPTY) && !quoted)
                 return ldirectord_set_error(
@@ -177,8 +118,13 @@ static int parse_string(struct ldirectord_parser *parser, const struct ldirector
         return ldirectord_set_string(field, text, n);
 }
 
+static struct ldirectord_common_settings *current_settings(const struct ldirectord_parser *parser)
+{
+        return parser->service ? &parser->service->common : &parser->file->common;
+}
+
 /* Parses `smtp`. The value must begin with a host name or address, and the rest is ignored. */
-static int parse_smtp(struct ldirectord_parser *parser, char **field, const char *value)
+static int parse_smtp(struct ldirectord_parser *parser, const char *value)
 {
         size_t n = 0;
 
@@ -190,7 +136,7 @@ static int parse_smtp(struct ldirectord_parser *parser, char **field, const char
         if (value[n])
                 ldirectord_warn(parser, "smtp: '%s' is read as '%.*s'; the rest of the value is ignored",
                                 value, (int)n, value);
-        return ldirectord_set_string(field, value, n);
+        return ldirectord_set_string(&current_settings(parser)->smtp, value, n);
 }
 
 /* Warns if a numeric value has characters besides its `digits`, because these characters are ignored. The
@@ -239,7 +185,7 @@ static int parse_yes_no(struct ldirectord_parser *parser, const struct ldirector
         return 0;
 }
 
-static int parse_alert_status(struct ldirectord_parser *parser, char **field, const char *value)
+static int parse_alert_status(struct ldirectord_parser *parser, const char *value)
 {
         static const char *const known[] = {"all", "none", "starting", "running", "stopping", "reloading"};
         size_t count = 0;
@@ -262,20 +208,13 @@ static int parse_alert_status(struct ldirectord_parser *parser, char **field, co
         if (none && count > 1)
                 return ldirectord_set_error(
                         parser, "emailalertstatus: the value 'none' cannot be combined with other values");
-        return ldirectord_set_string(field, count ? value : "none", count ? strlen(value) : 4);
+        return ldirectord_set_string(&current_settings(parser)->emailalertstatus, count ? value : "none",
+                                     count ? strlen(value) : 4);
 }
 
-struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *parser,
-                                                                 char *why)
-{
-        return (struct ldirectord_address_context){
-                .lookup = parser->lookup,
-                .family = parser->service ? parser->service->family : AF_INET,
-                .protocol = parser->service ? parser->service->protocol : IPPROTO_TCP,
-                .error = why};
-}
-
-int ldirectord_validate_family(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword)
+/* Checks that the keyword matches the section's IP version: `real6` and `fallback6` belong in a `virtual6`
+ * section, `real` and `fallback` in a `virtual` section. */
+static int validate_family(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword)
 {
         bool six = keyword->name[strlen(keyword->name) - 1] == '6',
              section6 = parser->service && parser->service->family == AF_INET6;
@@ -287,30 +226,13 @@ int ldirectord_validate_family(struct ldirectord_parser *parser, const struct ld
                 section6 ? "6" : "", (int)(strlen(keyword->name) - six), keyword->name, section6 ? "6" : "");
 }
 
-int ldirectord_resolve_fallback(struct ldirectord_parser *parser)
-{
-        char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at = ldirectord_get_address_context(parser, why);
-        struct ldirectord_common_settings *c = &parser->service->common;
-
-        if (!parser->fallback)
-                return 0;
-        parser->line = parser->fallback_line;
-        int error = ldirectord_parse_fallback(&at, parser->fallback, &c->fallback);
-        free(parser->fallback);
-        parser->fallback = NULL;
-        c->has_fallback = true;
-        return error ? ldirectord_set_error(parser, "%s", why) : 0;
-}
-
 static int parse_fallback(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                           const char *value)
 {
         bool six = keyword->name[strlen(keyword->name) - 1] == '6';
-        char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at = ldirectord_get_address_context(parser, why);
+        struct ldirectord_address_context at = {parser, six ? AF_INET6 : AF_INET};
         struct config_real_server *to = six ? &parser->file->fallback6 : &parser->file->common.fallback;
-        int error = ldirectord_validate_family(parser, keyword);
+        int error = validate_family(parser, keyword);
 
         if (error)
                 return error;
@@ -318,10 +240,8 @@ static int parse_fallback(struct ldirectord_parser *parser, const struct ldirect
                 parser->fallback_line = parser->line;
                 return ldirectord_set_string(&parser->fallback, value, strlen(value));
         }
-        at.family = six ? AF_INET6 : AF_INET;
-        at.protocol = 0;
         if (ldirectord_parse_fallback(&at, value, to) < 0)
-                return ldirectord_set_error(parser, "%s", why);
+                return -EINVAL;
         *(six ? &parser->file->has_fallback6 : &parser->file->common.has_fallback) = true;
         return 0;
 }
@@ -349,30 +269,280 @@ static int parse_execute(struct ldirectord_parser *parser, const char *value)
         return 0;
 }
 
-static int parse_custom_syntax(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
-                               void *field, const char *value)
+/* --- Keywords that occur only in a service's section --- */
+
+static const char *const service_names[] = {
+        "dns",  "ftp",   "http",   "https",     "http_proxy", "imap",   "imaps",
+        "ldap", "ldaps", "mysql",  "nntp",      "none",       "oracle", "pgsql",
+        "pop",  "pops",  "radius", "simpletcp", "sip",        "smtp",   "submission",
+};
+
+/* Finds the first word in the value, quoted or not, and returns its length. A word consists of letters,
+ * digits, '_' and the characters in `more`. */
+static size_t find_first_token(const char *value, const char *more, const char **ret_word)
 {
-        if (strcmp(keyword->name, "emailalertstatus") == 0)
-                return parse_alert_status(parser, field, value);
-        if (strcmp(keyword->name, "smtp") == 0)
-                return parse_smtp(parser, field, value);
-        if (text_starts_with(keyword->name, "fallback"))
-                return parse_fallback(parser, keyword, value);
-        if (strcmp(keyword->name, "execute") == 0)
-                return parse_execute(parser, value);
-        return ldirectord_parse_service_value(parser, keyword, value);
+        size_t n = 0;
+
+        while (*value && !isalnum((unsigned char)*value) && *value != '_' && !strchr(more, *value))
+                value++;
+        while (isalnum((unsigned char)value[n]) || value[n] == '_' || (value[n] && strchr(more, value[n])))
+                n++;
+        *ret_word = value;
+        return n;
 }
+
+static bool token_equals(const char *word, size_t n, const char *name)
+{
+        return strlen(name) == n && strncmp(word, name, n) == 0;
+}
+
+static int parse_checktype(struct ldirectord_parser *parser, const char *value)
+{
+        static const char *const types[] = {
+                [LD_CHECK_NEGOTIATE] = "negotiate",
+                [LD_CHECK_CONNECT] = "connect",
+                [LD_CHECK_PING] = "ping",
+                [LD_CHECK_EXTERNAL] = "external",
+                [LD_CHECK_EXTERNAL_PERL] = "external-perl",
+                [LD_CHECK_ON] = "on",
+                [LD_CHECK_OFF] = "off",
+        };
+        const char *digits = strpbrk(value, "0123456789");
+
+        if (digits) {
+                parser->service->connects = (unsigned)strtoul(digits, NULL, 10);
+                parser->service->checktype =
+                        parser->service->connects ? LD_CHECK_CONNECT_AND_NEGOTIATE : LD_CHECK_NEGOTIATE;
+                return 0;
+        }
+        const char *word;
+        size_t n = find_first_token(value, "-", &word);
+        for (size_t i = 0; i < ARRAY_SIZE(types); i++)
+                if (token_equals(word, n, types[i])) {
+                        parser->service->checktype = (enum ldirectord_checktype)i;
+                        return 0;
+                }
+        return ldirectord_set_error(
+                parser,
+                "checktype must be connect, negotiate, ping, external, external-perl, on, off or a number");
+}
+
+static int parse_service_type(struct ldirectord_parser *parser, const char *value)
+{
+        const char *word;
+        size_t n = find_first_token(value, "", &word);
+        struct ldirectord_service *s = parser->service;
+
+        for (size_t i = 0; i < ARRAY_SIZE(service_names); i++) {
+                if (!token_equals(word, n, service_names[i]))
+                        continue;
+                text_copy(s->service, sizeof(s->service), service_names[i]);
+                if (strcmp(service_names[i], "ftp") != 0)
+                        return 0;
+                int error = s->login ? 0 : ldirectord_set_string(&s->login, "anonymous", 9);
+                return error || s->passwd ? error : ldirectord_set_string(&s->passwd, "ldirectord@", 11);
+        }
+        return ldirectord_set_error(
+                parser,
+                "unknown service type %s; use one that ldirectord supports, such as http, smtp or none",
+                value);
+}
+
+static int parse_protocol(struct ldirectord_parser *parser, const char *value)
+{
+        const char *word;
+        size_t n = find_first_token(value, "", &word);
+        bool mark = token_equals(word, n, "fwm"), tcp = token_equals(word, n, "tcp");
+
+        if (mark != (parser->service->mark != 0))
+                return ldirectord_set_error(
+                        parser,
+                        mark ? "protocol cannot be fwm if the virtual service is not a fwmark (a number); use tcp or udp"
+                             : "protocol must be fwm if the virtual service is a fwmark (a number)");
+        if (!mark && !tcp && !token_equals(word, n, "udp"))
+                return ldirectord_set_error(parser, "protocol must be tcp, udp or fwm");
+        if (!mark)
+                parser->service->protocol = tcp ? IPPROTO_TCP : IPPROTO_UDP;
+        return 0;
+}
+
+static int parse_netmask(struct ldirectord_parser *parser, const char *value)
+{
+        struct ip mask;
+        char *rest;
+
+        if (parser->service->family == AF_INET6) {
+                unsigned long given = strtoul(value, &rest, 10);
+                if (rest == value || *rest || given < 1 || given > 128)
+                        return ldirectord_set_error(
+                                parser,
+                                "netmask must be a prefix length from 1 to 128 in a virtual6 section");
+                parser->service->mask_bits = (uint8_t)given;
+                return 0;
+        }
+        if (ip_parse(value, &mask) < 0 || mask.family != AF_INET)
+                return ldirectord_set_error(parser, "netmask must be a dotted quad, such as 255.255.255.0");
+        parser->service->mask_bits = ip_mask_bits(&mask);
+        return 0;
+}
+
+/* Maximum number of servers per service. A larger address range is probably a typing error. */
+#define RANGE_EXPANDED_SERVERS_MAX 4096
+
+static int parse_real_server(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
+                             const char *value)
+{
+        struct ldirectord_address_context at = {parser, parser->service->family};
+        int error = validate_family(parser, keyword);
+        struct ldirectord_server *s =
+                error ? NULL : ARRAY_APPEND(parser->service->server, parser->service->server_count);
+
+        if (!s)
+                return error ? error : -ENOMEM;
+        s->line = parser->line;
+        error = ldirectord_parse_real_server(&at, value, s);
+        if (error)
+                return error;
+        /* Expand the rest of the address range into separate servers. */
+        while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
+                if (parser->service->server_count >= RANGE_EXPANDED_SERVERS_MAX)
+                        return ldirectord_set_error(
+                                parser, "too many real servers; the maximum is %d per virtual service",
+                                RANGE_EXPANDED_SERVERS_MAX);
+                struct ldirectord_server next = *s;
+                for (size_t i = 4; i-- > 0 && ++next.ip.bytes[i] == 0;)
+                        ;
+                s = ARRAY_APPEND(parser->service->server, parser->service->server_count);
+                if (!s)
+                        return -ENOMEM;
+                *s = next;
+                s->request = next.request ? strdup(next.request) : NULL;
+                s->receive = next.receive ? strdup(next.receive) : NULL;
+        }
+        return 0;
+}
+
+static int parse_scheduler(struct ldirectord_parser *parser, const char *value)
+{
+        size_t from = strcspn(value, "abcdefghijklmnopqrstuvwxyz");
+        size_t n = strspn(value + from, "abcdefghijklmnopqrstuvwxyz");
+
+        if (n == 0 || n >= SCHEDULER_SIZE)
+                return ldirectord_set_error(parser, "invalid scheduler: %s", value);
+        snprintf(parser->service->scheduler, SCHEDULER_SIZE, "%.*s", (int)n, value + from);
+        if (isalnum((unsigned char)value[0]) && (from || isalnum((unsigned char)value[n])))
+                ldirectord_warn(
+                        parser,
+                        "scheduler: '%s' is read as %s; the other characters of the value are ignored", value,
+                        parser->service->scheduler);
+        return 0;
+}
+
+static int parse_checkport(struct ldirectord_parser *parser, const char *value)
+{
+        const char *digits = strpbrk(value, "0123456789");
+        unsigned long port = digits ? strtoul(digits, NULL, 10) : 0;
+
+        if (port < 1 || port > UINT16_MAX)
+                return ldirectord_set_error(parser, "checkport must be a port from 1 to 65535");
+        parser->service->checkport = (uint16_t)port;
+        return 0;
+}
+
+static int parse_http_method(struct ldirectord_parser *parser, const char *value)
+{
+        const char *word;
+        size_t n = find_first_token(value, "", &word);
+
+        parser->service->head = n == 4 && strncasecmp(word, "HEAD", n) == 0;
+        return parser->service->head || (n == 3 && strncasecmp(word, "GET", n) == 0)
+                       ? 0
+                       : ldirectord_set_error(parser, "httpmethod must be GET or HEAD");
+}
+
+/* `load` is obsolete, but is still accepted. */
+static int parse_load(struct ldirectord_parser *parser, const char *value)
+{
+        const char *text;
+        size_t n;
+
+        if (unquote(value, &text, &n) && n)
+                return 0;
+        return ldirectord_set_error(parser,
+                                    "the value of 'load' must be in double quotes and cannot be empty");
+}
+
+/* --- The table --- */
+
+#define COMMON_FIELD(field)                                                                                  \
+        .global_offset = offsetof(struct ldirectord_file, common.field),                                     \
+        .service_offset = offsetof(struct ldirectord_service, common.field)
+#define GLOBAL_FIELD(field)  .global_offset = offsetof(struct ldirectord_file, field)
+#define SERVICE_FIELD(field) .service_offset = offsetof(struct ldirectord_service, field)
+
+const struct ldirectord_keyword ldirectord_keywords[] = {
+        {"checktimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checktimeout)},
+        {"negotiatetimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER,
+         COMMON_FIELD(negotiatetimeout)},
+        {"checkinterval", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checkinterval)},
+        {"checkcount", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(checkcount)},
+        {"failurecount", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_POSITIVE_NUMBER, COMMON_FIELD(failurecount)},
+        {"quiescent", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_YES_NO, COMMON_FIELD(quiescent)},
+        {"cleanstop", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_YES_NO, COMMON_FIELD(cleanstop)},
+        {"fallbackcommand", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, COMMON_FIELD(fallbackcommand)},
+        {"emailalertfreq", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_NUMBER, COMMON_FIELD(emailalertfreq)},
+        {"emailalertstatus", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(emailalertstatus),
+         .parse = parse_alert_status},
+        {"emailalert", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, COMMON_FIELD(emailalert)},
+        {"smtp", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_CUSTOM, COMMON_FIELD(smtp), .parse = parse_smtp},
+        {"fallback", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_FALLBACK},
+        {"fallback6", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_FALLBACK},
+        {"autoreload", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(autoreload)},
+        {"fork", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(fork)},
+        {"supervised", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(supervised)},
+        {"readdquiescent", SCOPE_GLOBAL, SYNTAX_YES_NO, GLOBAL_FIELD(readdquiescent)},
+        {"callback", SCOPE_GLOBAL, SYNTAX_QUOTED_OR_EMPTY, GLOBAL_FIELD(callback)},
+        {"logfile", SCOPE_GLOBAL, SYNTAX_QUOTED_OR_EMPTY, GLOBAL_FIELD(logfile)},
+        {"execute", SCOPE_GLOBAL, SYNTAX_CUSTOM, .parse = parse_execute},
+        {"maintenancedir", SCOPE_GLOBAL, SYNTAX_TEXT, GLOBAL_FIELD(maintenancedir)},
+        {"emailalertfrom", SCOPE_GLOBAL, SYNTAX_TEXT, GLOBAL_FIELD(emailalertfrom)},
+        {"timeout", SCOPE_GLOBAL, SYNTAX_OBSOLETE},
+        {"connecttimeout", SCOPE_GLOBAL | SCOPE_SERVICE, SYNTAX_OBSOLETE},
+        {"real", SCOPE_SERVICE, SYNTAX_REAL_SERVER},
+        {"real6", SCOPE_SERVICE, SYNTAX_REAL_SERVER},
+        {"checktype", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_checktype},
+        {"service", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_service_type},
+        {"checkcommand", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(checkcommand)},
+        {"checkport", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_checkport},
+        {"request", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(request)},
+        {"receive", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(receive)},
+        {"httpmethod", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_http_method},
+        {"virtualhost", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(virtualhost)},
+        {"login", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(login)},
+        {"passwd", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(passwd)},
+        {"database", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(database)},
+        {"secret", SCOPE_SERVICE, SYNTAX_QUOTED, SERVICE_FIELD(secret)},
+        {"load", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_load},
+        {"scheduler", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_scheduler},
+        {"schedflags", SCOPE_SERVICE, SYNTAX_TEXT, SERVICE_FIELD(schedflags)},
+        {"persistent", SCOPE_SERVICE, SYNTAX_NUMBER, SERVICE_FIELD(persistent)},
+        {"netmask", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_netmask},
+        {"protocol", SCOPE_SERVICE, SYNTAX_CUSTOM, .parse = parse_protocol},
+        {"ops", SCOPE_SERVICE, SYNTAX_YES_NO, SERVICE_FIELD(ops)},
+        {"monitorfile", SCOPE_SERVICE, SYNTAX_MAYBE_QUOTED, SERVICE_FIELD(monitorfile)},
+        {"servicename", SCOPE_SERVICE, SYNTAX_TEXT_OR_EMPTY, SERVICE_FIELD(servicename)},
+        {"comment", SCOPE_SERVICE, SYNTAX_TEXT_OR_EMPTY, SERVICE_FIELD(comment)},
+};
+const size_t ldirectord_keyword_count = ARRAY_SIZE(ldirectord_keywords);
 
 int ldirectord_parse_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                            const char *value)
 {
         void *field = parser->service ? (char *)parser->service + keyword->service_offset
                                       : (char *)parser->file + keyword->global_offset;
-        struct ldirectord_common_settings *c =
-                parser->service ? &parser->service->common : &parser->file->common;
 
         if ((size_t)(keyword - ldirectord_keywords) < 32)
-                c->given |= 1U << (keyword - ldirectord_keywords);
+                current_settings(parser)->given |= 1U << (keyword - ldirectord_keywords);
         if (strcmp(keyword->name, "checkcount") == 0)
                 ldirectord_warn(parser, "checkcount option is deprecated: please see 'failurecount'");
         switch (keyword->syntax) {
@@ -384,7 +554,9 @@ int ldirectord_parse_value(struct ldirectord_parser *parser, const struct ldirec
         case SYNTAX_MAYBE_QUOTED:
         case SYNTAX_TEXT:
         case SYNTAX_TEXT_OR_EMPTY: return parse_string(parser, keyword, field, value);
-        case SYNTAX_CUSTOM: return parse_custom_syntax(parser, keyword, field, value);
+        case SYNTAX_REAL_SERVER: return parse_real_server(parser, keyword, value);
+        case SYNTAX_FALLBACK: return parse_fallback(parser, keyword, value);
+        case SYNTAX_CUSTOM: return keyword->parse(parser, value);
         case SYNTAX_OBSOLETE:
                 return ldirectord_set_error(
                         parser,

@@ -1,6 +1,6 @@
 /* Parses the addresses, ports and options of the `virtual`, `real` and `fallback` directives in
- * ldirectord.cf. See parse_address.h. */
-#include "resource/director/ldirectord/parse_address.h"
+ * ldirectord.cf. */
+#include "resource/director/ldirectord/parser_internal.h"
 
 #include "base/parse.h"
 #include "base/text.h"
@@ -12,18 +12,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HOST_SIZE 256
+#define HOST_SIZE    256
+#define MESSAGE_SIZE 160
 
-static int set_error(const struct ldirectord_address_context *at, const char *format, ...)
-        __attribute__((format(printf, 2, 3)));
-static int set_error(const struct ldirectord_address_context *at, const char *format, ...)
+static int __attribute__((format(printf, 2, 3)))
+set_error(const struct ldirectord_address_context *at, const char *format, ...)
 {
         va_list args;
 
+        at->parser->error->line = at->parser->line;
         va_start(args, format);
-        vsnprintf(at->error, LDIRECTORD_ERROR_SIZE, format, args);
+        vsnprintf(at->parser->error->text, MESSAGE_SIZE, format, args);
         va_end(args);
-        text_trim_partial_utf8(at->error);
+        text_trim_partial_utf8(at->parser->error->text);
         return -EINVAL;
 }
 
@@ -72,8 +73,8 @@ static int resolve_host(const struct ldirectord_address_context *at, const char 
                         "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "
                         "zeros",
                         host);
-        if (brackets || !at->lookup ||
-            at->lookup->resolve_host(at->lookup->user, host, at->family, ret_ip) < 0)
+        if (brackets || !at->parser->lookup ||
+            at->parser->lookup->resolve_host(at->parser->lookup->user, host, at->family, ret_ip) < 0)
                 return set_error(at, "unknown host %s", host);
         return 0;
 }
@@ -87,7 +88,8 @@ int ldirectord_parse_port(const struct ldirectord_address_context *at, const cha
                                 text);
                 return 0;
         }
-        if (!at->lookup || at->lookup->resolve_port(at->lookup->user, text, at->protocol, ret_port) < 0)
+        if (!at->parser->lookup ||
+            at->parser->lookup->resolve_port(at->parser->lookup->user, text, at->protocol, ret_port) < 0)
                 return set_error(at, "unknown port %s", text);
         return 0;
 }

@@ -5,8 +5,6 @@
 #include "base/array.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "resource/director/ldirectord/parse_address.h"
-#include "resource/director/ldirectord/parser.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -91,8 +89,7 @@ static int open_service_section(struct ldirectord_parser *parser, const char *va
 {
         struct ldirectord_file *f = parser->file;
         struct ldirectord_service *s;
-        char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at;
+        const struct ldirectord_address_context at = {parser, family};
 
         if (!ARRAY_RESERVE(f->service, parser->capacity, f->service_count + 1))
                 return -ENOMEM;
@@ -100,9 +97,8 @@ static int open_service_section(struct ldirectord_parser *parser, const char *va
         *s = (struct ldirectord_service){
                 .line = parser->line, .family = family, .protocol = IPPROTO_TCP, .scheduler = "wrr"};
         parser->service = s;
-        at = ldirectord_get_address_context(parser, why);
         if (ldirectord_parse_virtual(&at, value, &s->ip, parser->port, &s->mark) < 0)
-                return ldirectord_set_error(parser, "%s", why);
+                return -EINVAL;
         bool dns = strcmp(parser->port, "53") == 0 || strcmp(parser->port, "domain") == 0;
         s->protocol = s->mark ? 0 : dns ? IPPROTO_UDP : IPPROTO_TCP;
         return 0;
@@ -132,18 +128,21 @@ static void set_default_service_type(struct ldirectord_service *s)
 static int close_service_section(struct ldirectord_parser *parser)
 {
         struct ldirectord_service *s = parser->service;
-        char why[LDIRECTORD_ERROR_SIZE] = "";
-        struct ldirectord_address_context at;
 
         if (!s)
                 return 0;
         parser->line = s->line; /* Report errors at the section's first line. */
-        at = ldirectord_get_address_context(parser, why);
+        const struct ldirectord_address_context at = {parser, s->family, s->protocol};
         if (!s->mark && ldirectord_parse_port(&at, parser->port, &s->port) < 0)
-                return ldirectord_set_error(parser, "%s", why);
-        int error = ldirectord_resolve_fallback(parser);
-        if (error)
-                return error;
+                return -EINVAL;
+        if (parser->fallback) {
+                parser->line = parser->fallback_line;
+                if (ldirectord_parse_fallback(&at, parser->fallback, &s->common.fallback) < 0)
+                        return -EINVAL;
+                free(parser->fallback);
+                parser->fallback = NULL;
+                s->common.has_fallback = true;
+        }
         parser->line = s->line;
         set_default_service_type(s);
         parser->service = NULL;
@@ -257,8 +256,8 @@ static int inherit_global_settings(struct ldirectord_file *f, struct ldirectord_
                         *(bool *)to = *(bool *)from;
                 else if (keyword->syntax == SYNTAX_NUMBER || keyword->syntax == SYNTAX_POSITIVE_NUMBER)
                         *(unsigned *)to = *(unsigned *)from;
-                else if (keyword->syntax != SYNTAX_OBSOLETE && strcmp(keyword->name, "fallback") != 0 &&
-                         strcmp(keyword->name, "fallback6") != 0 && *(char **)from &&
+                else if (keyword->syntax != SYNTAX_OBSOLETE && keyword->syntax != SYNTAX_FALLBACK &&
+                         *(char **)from &&
                          ldirectord_set_string(to, *(char **)from, strlen(*(char **)from)) < 0)
                         return -ENOMEM;
         }
@@ -361,8 +360,7 @@ int ldirectord_parse(const char *text, const struct ldirectord_callbacks *lookup
 int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_error *ret_error)
 {
         const char *zero = memchr(bytes, '\0', n);
-        bool wide = n >= 2 && (memcmp(bytes, "\xff\xfe", 2) == 0 || memcmp(bytes, "\xfe\xff", 2) == 0 ||
-                               (!bytes[0] != !bytes[1]));
+        bool wide = encoding_is_utf16(bytes, n) || (n >= 2 && !bytes[0] != !bytes[1]);
 
         *ret_error = (struct ldirectord_error){0};
         if (!zero && !wide && bytes[strspn(bytes, " \t\r\n")] != '\0')
@@ -377,8 +375,6 @@ int ldirectord_validate_text(const char *bytes, size_t n, struct ldirectord_erro
 }
 
 /* --- Freeing a parsed file --- */
-
-/* Frees a parsed ldirectord.cf file. */
 
 static void free_common(struct ldirectord_common_settings *c)
 {

@@ -1,11 +1,11 @@
 /* Internal declarations of the ldirectord.cf parser, shared by these files:
  *
- * parser.c     lines and sections, and the defaults that are applied at the end of the file
- * keywords.c           the table of keywords, and the parsers for their values
- * service_keywords.c   keywords that have their own syntax and occur only in a service's section */
+ * parser.c          lines and sections, and the defaults that are applied at the end of the file
+ * keywords.c        the table of keywords, and the parsers for their values
+ * parse_address.c   the values that contain an address: `virtual`, `real` and `fallback` */
 #pragma once
 
-#include "resource/director/ldirectord/parse_address.h"
+#include "resource/director/ldirectord/parser.h"
 
 /* Flags for where a keyword is allowed: globally, or in a service's section. */
 #define SCOPE_GLOBAL  1U
@@ -21,9 +21,13 @@ enum value_syntax {
         SYNTAX_MAYBE_QUOTED,
         SYNTAX_TEXT,
         SYNTAX_TEXT_OR_EMPTY,
-        SYNTAX_CUSTOM, /* special syntax; see parse_custom_syntax() */
+        SYNTAX_REAL_SERVER,
+        SYNTAX_FALLBACK,
+        SYNTAX_CUSTOM, /* the keyword has its own `parse` function */
         SYNTAX_OBSOLETE,
 };
+
+struct ldirectord_parser;
 
 struct ldirectord_keyword {
         const char *name;
@@ -31,6 +35,7 @@ struct ldirectord_keyword {
         enum value_syntax syntax;
         size_t global_offset;  /* offset of the field in struct ldirectord_file */
         size_t service_offset; /* offset of the field in struct ldirectord_service */
+        int (*parse)(struct ldirectord_parser *parser, const char *value);
 };
 
 extern const struct ldirectord_keyword ldirectord_keywords[];
@@ -61,24 +66,32 @@ int ldirectord_set_error(struct ldirectord_parser *parser, const char *format, .
         __attribute__((format(printf, 2, 3)));
 void ldirectord_warn(const struct ldirectord_parser *parser, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-/* Parses the `fallback` value of the current `virtual` section, once the section's protocol is known. Returns
- * 0, or -EINVAL with `parser->error` set. */
-int ldirectord_resolve_fallback(struct ldirectord_parser *parser);
 /* Parses the value of keyword `keyword` into the current `virtual` section, or into the global settings if no
  * section is open. Returns 0, -EINVAL with `parser->error` set, or -ENOMEM. */
 int ldirectord_parse_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                            const char *value);
-int ldirectord_parse_service_value(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
-                                   const char *value);
-/* Checks that the keyword matches the section's IP version: `real6` and `fallback6` belong in a `virtual6`
- * section, `real` and `fallback` in a `virtual` section. Returns 0, or -EINVAL with `parser->error` set. */
-int ldirectord_validate_family(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword);
-/* If `value` starts with '"', finds the text between that quote and the last '"'. Returns false if the value
- * is not quoted. */
-bool ldirectord_unquote(const char *value, const char **ret_text, size_t *ret_n);
 /* Replaces `*field` with a copy of the first `n` bytes of `text`. Returns 0 or -ENOMEM. */
 int ldirectord_set_string(char **field, const char *text, size_t n);
-/* Returns the context for parsing an address on the current line. `why` is a buffer of LDIRECTORD_ERROR_SIZE
- * bytes for the error message. */
-struct ldirectord_address_context ldirectord_get_address_context(const struct ldirectord_parser *parser,
-                                                                 char *why);
+
+/* The functions of parse_address.c that return int return 0, or -EINVAL with `at->parser->error` set. */
+struct ldirectord_address_context {
+        const struct ldirectord_parser *parser;
+        sa_family_t family;
+        uint8_t protocol; /* protocol for resolving port names; 0 for any */
+};
+
+/* Parses "ADDR:PORT", "HOST:PORT" or "MARK". The port is returned as a string, because a port name can be
+ * resolved only once the protocol is known. */
+int ldirectord_parse_virtual(const struct ldirectord_address_context *at, const char *text, struct ip *ret_ip,
+                             char ret_port[static 32], uint32_t *ret_mark);
+/* Parses a port number or a service name. */
+int ldirectord_parse_port(const struct ldirectord_address_context *at, const char *text, uint16_t *ret_port);
+/* Parses ADDR[->ADDR2][:PORT] METHOD [WEIGHT] ["REQUEST", "RECEIVE"] [l:N] [u:N]. Can also return -ENOMEM. */
+int ldirectord_parse_real_server(const struct ldirectord_address_context *at, const char *text,
+                                 struct ldirectord_server *ret_server);
+/* Parses HOST[:PORT] [METHOD]. */
+int ldirectord_parse_fallback(const struct ldirectord_address_context *at, const char *text,
+                              struct config_real_server *ret_real);
+/* Returns an allocated copy of the request, with a leading '/' added if it has none. Returns NULL if out of
+ * memory. */
+char *ldirectord_normalize_request(const char *text, size_t n);
