@@ -22,13 +22,6 @@
 
 static const struct director_backend_ops *const backends[] = {&director_ipvs_backend, &director_nft_backend};
 
-static void schedule_step_from(struct director *d, instant now);
-
-void director_reschedule(struct director *d)
-{
-        schedule_step_from(d, instant_now());
-}
-
 void director_schedule_update(struct director *d)
 {
         d->changes_pending = true;
@@ -147,6 +140,8 @@ static void run_work_between_tasks(struct director *d)
         d->backend->maintain_table(d);
 }
 
+static void schedule_step_from(struct director *d, instant now);
+
 static void run_step(struct director *d)
 {
         d->now = instant_now();
@@ -192,13 +187,17 @@ static void schedule_step_from(struct director *d, instant now)
                 uv_timer_start(d->timer, on_timer, (uint64_t)span_to_ms(span_between(now, due)) + 1, 0);
 }
 
+void director_reschedule(struct director *d)
+{
+        schedule_step_from(d, instant_now());
+}
+
 /* --- commands --- */
 
 static const struct director_backend_ops *choose_backend(struct director *d)
 {
-        if (d->setup.backend != DIRECTOR_BACKEND_AUTO)
-                return d->setup.backend == DIRECTOR_BACKEND_NFT ? &director_nft_backend
-                                                                : &director_ipvs_backend;
+        if (d->setup.backend != BACKEND_AUTO)
+                return d->setup.backend == BACKEND_NFT ? &director_nft_backend : &director_ipvs_backend;
         if (d->active)
                 return d->backend;
         return director_nft_was_used(d) || !director_ipvs_is_available(d) ? &director_nft_backend
@@ -259,13 +258,22 @@ void director_remove_standby_table(struct director *d)
                 d->backend->remove_standby_table(d);
 }
 
+/* Frees the plan together with the state that refers to it. */
+static void free_plan(struct director *d)
+{
+        farm_free(d->farm);
+        if (d->plan)
+                plan_free(d->plan);
+        free(d->plan);
+        free(d->checks_by_id);
+}
+
 /* Installs a new plan. The old plan is replaced only after the allocations for the new one have succeeded. */
 static int install_plan(struct director *d, struct director_plan *plan)
 {
         struct director_plan *copy = malloc(sizeof(*copy));
         struct director_check_id *number = copy ? director_assign_check_ids(plan) : NULL;
-        uint32_t *id = number ? director_check_ids_by_index(number, plan->check_count) : NULL;
-        unsigned char *fallback_state = id ? calloc(plan->service_count + 1, 1) : NULL;
+        unsigned char *fallback_state = number ? calloc(plan->service_count + 1, 1) : NULL;
         struct farm *farm = NULL;
 
         if (fallback_state) {
@@ -277,21 +285,14 @@ static int install_plan(struct director *d, struct director_plan *plan)
                 plan_free(plan);
                 free(copy);
                 free(number);
-                free(id);
                 free(fallback_state);
                 return -ENOMEM;
         }
         *plan = (struct director_plan){0};
-        farm_free(d->farm);
-        if (d->plan)
-                plan_free(d->plan);
-        free(d->plan);
-        free(d->checks_by_id);
-        free(d->check_id);
+        free_plan(d);
         d->plan = copy;
         d->farm = farm;
         d->checks_by_id = number;
-        d->check_id = id;
         director_ldirectord_compat_init(d, fallback_state);
         for (size_t i = 0; i < d->drains.count; i++)
                 farm_set_drained(farm, &d->drains.server[i].ip, d->drains.server[i].port,
@@ -388,12 +389,7 @@ void director_free(struct director *d)
         lb_table_free(&d->actual);
         local_addresses_free(&d->local_addresses);
         director_drains_free(&d->drains);
-        farm_free(d->farm);
-        if (d->plan)
-                plan_free(d->plan);
-        free(d->plan);
-        free(d->checks_by_id);
-        free(d->check_id);
+        free_plan(d);
         d->freed = true;
         if (!d->timer) {
                 free(d);

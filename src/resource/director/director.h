@@ -42,13 +42,6 @@ enum director_event {
 
 typedef void director_event_fn(void *user, enum director_event event, const char *text);
 
-/* The kernel facility that holds the load balancing table. */
-enum director_backend_type {
-        DIRECTOR_BACKEND_IPVS,
-        DIRECTOR_BACKEND_NFT,  /* nftables, through haven-nft; NAT only */
-        DIRECTOR_BACKEND_AUTO, /* IPVS if the kernel has it, otherwise nftables */
-};
-
 struct director_setup {
         uv_loop_t *loop;
         const char *name;
@@ -58,7 +51,7 @@ struct director_setup {
         /* The director never runs on this node, so it starts neither health checks nor the IPVS connection
          * sync daemon. */
         bool never_active;
-        enum director_backend_type backend;
+        enum config_backend backend; /* BACKEND_AUTO is IPVS if the kernel has it, and otherwise nftables. */
         /* Nftables only: apply source NAT, so that servers see the director as the client. */
         bool masquerade;
         /* Also remove virtual services that other programs have added to the kernel's table. */

@@ -96,7 +96,6 @@ struct director {
         struct director_plan *plan;
         struct farm *farm;
         struct director_check_id *checks_by_id; /* the plan's checks, sorted by ID */
-        uint32_t *check_id;                     /* check IDs, indexed like plan.check */
         struct checker *checker;
         struct drain_list drains;
         struct director_hooks hooks;
@@ -184,10 +183,7 @@ void director_hand_connections_over(struct director *d);
 
 /* Assigns a unique ID to each check of the plan. Returns an array sorted by ID that the caller frees, or NULL
  * if out of memory. */
-struct director_check_id *director_assign_check_ids(const struct director_plan *p);
-/* Returns the check IDs from `sorted`, the result of director_assign_check_ids(), indexed like plan.check.
- * The caller frees the array. Returns NULL if out of memory. */
-uint32_t *director_check_ids_by_index(const struct director_check_id *sorted, size_t count);
+struct director_check_id *director_assign_check_ids(struct director_plan *p);
 /* Starts the plan's health checks, and passes any results that are already known to d->farm, which tracks the
  * real servers' health. */
 void director_start_checks(struct director *d);

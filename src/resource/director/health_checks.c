@@ -115,7 +115,7 @@ void director_start_checks(struct director *d)
 
 /* The ID is a hash of the check's name, so a check keeps its ID across reloads and restarts. If two IDs
  * collide, one of them is incremented. */
-struct director_check_id *director_assign_check_ids(const struct director_plan *p)
+struct director_check_id *director_assign_check_ids(struct director_plan *p)
 {
         struct director_check_id *number = calloc(p->check_count + 1, sizeof(*number));
 
@@ -124,21 +124,13 @@ struct director_check_id *director_assign_check_ids(const struct director_plan *
         for (size_t i = 0; i < p->check_count; i++)
                 number[i] = (struct director_check_id){.id = text_hash(p->check[i].name) % CHECK_ID_LIMIT,
                                                        .check = i};
-        if (p->check_count > 1)
-                qsort(number, p->check_count, sizeof(*number), compare_by_id);
-        for (size_t i = 1; i < p->check_count; i++)
-                if (number[i].id <= number[i - 1].id)
+        qsort(number, p->check_count, sizeof(*number), compare_by_id);
+        for (size_t i = 0; i < p->check_count; i++) {
+                if (i > 0 && number[i].id <= number[i - 1].id)
                         number[i].id = number[i - 1].id + 1;
+                p->check[number[i].check].id = number[i].id;
+        }
         return number;
-}
-
-uint32_t *director_check_ids_by_index(const struct director_check_id *sorted, size_t count)
-{
-        uint32_t *id = calloc(count + 1, sizeof(*id));
-
-        for (size_t i = 0; id && i < count; i++)
-                id[sorted[i].check] = sorted[i].id;
-        return id;
 }
 
 void director_stop_removed_checks(struct director *d, const struct director_check_id *old, size_t count)
@@ -162,5 +154,5 @@ bool director_get_check_result(const struct director *d, size_t check, struct ch
                                char text[static REASON_TEXT_SIZE])
 {
         return d->checker && check < d->plan->check_count &&
-               checker_get_result(d->checker, d->check_id[check], ret_result, text);
+               checker_get_result(d->checker, d->plan->check[check].id, ret_result, text);
 }

@@ -82,9 +82,7 @@ int lb_table_add_with_servers(struct lb_table *t, struct virtual_service *s)
                 lb_service_free_servers(s);
                 return -ENOMEM;
         }
-        added->server = s->server;
-        added->count = s->count;
-        added->capacity = s->capacity;
+        *added = *s;
         return 0;
 }
 
@@ -125,7 +123,7 @@ bool lb_table_sort(struct lb_table *t, const struct virtual_service **ret_twin)
         for (size_t i = 0; i < t->count && unique; i++) {
                 bool twin = i > 0 && compare_services(&t->service[i - 1], &t->service[i]) == 0;
                 unique = !twin && lb_service_sort_servers(&t->service[i]);
-                if (!unique)
+                if (!unique && ret_twin)
                         *ret_twin = &t->service[i];
         }
         return unique;
@@ -166,8 +164,7 @@ bool lb_server_settings_equal(const struct real_server *wanted, const struct rea
                wanted->lower == actual->lower;
 }
 
-/* Computes the changes that turn the kernel's table into the desired table, and formats table entries for
- * messages. Both tables are sorted, so they can be compared like a merge. See lb_table.h. */
+/* --- Changes --- */
 
 void lb_change_list_free(struct lb_change_list *c)
 {
@@ -232,30 +229,21 @@ static int append_new_service(struct lb_change_list *to, const struct virtual_se
 int lb_table_diff(const struct lb_table *wanted, const struct lb_table *actual, const struct lb_table *mine,
                   bool sweep, struct lb_change_list *to)
 {
-        size_t w = 0, a = 0;
         int error = 0;
 
-        while (!error && (w < wanted->count || a < actual->count)) {
-                const struct virtual_service *new = w < wanted->count ? &wanted->service[w] : NULL;
-                const struct virtual_service *old = a < actual->count ? &actual->service[a] : NULL;
-                assert(new || old);
-                int by = !new ? 1 : !old ? -1 : lb_service_key_compare(&new->key, &old->key);
-                w += by <= 0;
-                a += by >= 0;
-                if (by < 0)
-                        error = append_new_service(to, new);
-                else if (by == 0)
-                        error = lb_service_diff(new, old, to);
-                else if (sweep || (mine && lb_table_find_service(mine, &old->key)))
-                        continue; /* Removals are appended last, in the loop below. */
+        for (size_t i = 0; i < wanted->count && !error; i++) {
+                const struct virtual_service *new = &wanted->service[i];
+                const struct virtual_service *old = lb_table_find_service(actual, &new->key);
+                error = old ? lb_service_diff(new, old, to) : append_new_service(to, new);
+        }
+        for (size_t i = 0; i < actual->count && !error; i++) {
+                const struct virtual_service *old = &actual->service[i];
+                if (lb_table_find_service(wanted, &old->key))
+                        continue;
+                if (sweep || (mine && lb_table_find_service(mine, &old->key)))
+                        error = append_change(to, CHANGE_SERVICE_REMOVE, old, NULL);
                 else
                         to->foreign++;
-        }
-        for (a = 0; a < actual->count && !error; a++) {
-                const struct lb_service_key *key = &actual->service[a].key;
-                if (!lb_table_find_service(wanted, key) &&
-                    (sweep || (mine && lb_table_find_service(mine, key))))
-                        error = append_change(to, CHANGE_SERVICE_REMOVE, &actual->service[a], NULL);
         }
         return error;
 }

@@ -88,7 +88,7 @@ int lb_service_add_server(struct virtual_service *s, const struct real_server *r
 /* Frees the service's servers. */
 void lb_service_free_servers(struct virtual_service *s);
 /* Sorts the services and their servers, as lookups and comparisons require. Returns false, with the service
- * in `ret_twin`, if a service occurs twice or contains a server twice. */
+ * in `ret_twin` unless that is NULL, if a service occurs twice or contains a server twice. */
 bool lb_table_sort(struct lb_table *t, const struct virtual_service **ret_twin);
 /* Sorts the servers of one service. Returns false if a server occurs twice. */
 bool lb_service_sort_servers(struct virtual_service *s);

@@ -3,6 +3,7 @@
  * maintenance directory names it. */
 #include "resource/director/director_internal.h"
 
+#include "base/array.h"
 #include "base/child/child.h"
 #include "base/child/environment.h"
 #include "base/child/worker.h"
@@ -208,14 +209,11 @@ static struct maintenance_scanner *create_scanner(struct director *d)
 
 static void add_directory(struct maintenance_dir_list *all, const char *directory)
 {
-        if (find_directory(all, directory))
-                return;
-        struct maintenance_dir *in = reallocarray(all->entry, all->count + 1, sizeof(*in));
-        if (!in)
-                return;
-        all->entry = in;
-        in[all->count] = (struct maintenance_dir){.directory = strdup(directory)};
-        all->count += in[all->count].directory != NULL;
+        struct maintenance_dir *added =
+                find_directory(all, directory) ? NULL : ARRAY_APPEND(all->entry, all->count);
+
+        if (added && !(added->directory = strdup(directory)))
+                all->count--;
 }
 
 void director_scan_maintenance_dirs(struct director *d)

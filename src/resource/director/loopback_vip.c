@@ -67,12 +67,11 @@ static void parse_state_line(struct saved_state *saved, const char *line)
 static int read_state_file(const char *path, struct saved_state *ret_state)
 {
         char text[STATE_FILE_MAX + 1], *save = NULL;
-        ssize_t n = file_read(path, text, STATE_FILE_MAX);
+        ssize_t n = file_read_text(path, text, sizeof(text));
 
         *ret_state = (struct saved_state){0};
         if (n < 0)
                 return n == -ENOENT ? 0 : (int)n;
-        text[n] = '\0';
         for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
                 parse_state_line(ret_state, line);
         return 0;
@@ -81,14 +80,12 @@ static int read_state_file(const char *path, struct saved_state *ret_state)
 static int write_state_file(const char *path, const struct saved_state *saved)
 {
         char text[STATE_FILE_MAX];
-        FILE *to = fmemopen(text, sizeof(text), "w");
 
+        if (saved->user_count == 0 && saved->original_count == 0)
+                return unlink(path) == -1 && errno != ENOENT ? -errno : 0;
+        FILE *to = fmemopen(text, sizeof(text), "w");
         if (!to)
                 return -errno;
-        if (saved->user_count == 0 && saved->original_count == 0) {
-                fclose(to);
-                return unlink(path) == -1 && errno != ENOENT ? -errno : 0;
-        }
         for (size_t i = 0; i < saved->user_count; i++)
                 fprintf(to, "user %s %s\n", saved->user[i].name, saved->user[i].scope);
         for (size_t i = 0; i < saved->original_count; i++)

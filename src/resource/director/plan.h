@@ -106,6 +106,7 @@ struct plan_file {
 struct plan_check {
         char name[PLAN_CHECK_NAME_SIZE];
         struct config_check check;
+        uint32_t id; /* the ID in haven-checker; set by the director that takes the plan */
 };
 
 struct director_plan {

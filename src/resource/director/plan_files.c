@@ -42,25 +42,6 @@ static int open_regular_file(const char *path, struct stat *ret_stat, struct ldi
         return error ? error : -EINVAL;
 }
 
-/* Reads at most `size` bytes, the size of the file when it was opened. A file that grows in the meantime is
- * detected as changed later. */
-static int read_bytes(int fd, size_t size, char **ret_bytes, size_t *ret_n)
-{
-        char *bytes = malloc(size + 1);
-
-        if (!bytes)
-                return -ENOMEM;
-        ssize_t n = io_read_up_to(fd, bytes, size);
-        if (n < 0) {
-                free(bytes);
-                return (int)n;
-        }
-        bytes[n] = '\0';
-        *ret_bytes = bytes;
-        *ret_n = (size_t)n;
-        return 0;
-}
-
 /* Returns the FNV-1a hash of the bytes, but never 0. */
 static uint32_t hash_contents(const char *bytes, size_t n)
 {
@@ -75,7 +56,6 @@ int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
                    struct ldirectord_error *ret_error)
 {
         struct stat st = {0};
-        size_t n = 0;
 
         *ret_text = NULL;
         *ret_digest = 0;
@@ -83,17 +63,21 @@ int plan_read_file(const char *path, char **ret_text, uint32_t *ret_digest,
         auto_close int fd = open_regular_file(path, &st, ret_error);
         if (fd < 0)
                 return fd;
-        int error = read_bytes(fd, (size_t)st.st_size, ret_text, &n);
-        if (error) {
-                snprintf(ret_error->text, sizeof(ret_error->text), "%s", strerror(-error));
-                return error;
+        /* A file that grows after fstat() is detected as changed later. */
+        char *text = malloc((size_t)st.st_size + 1);
+        ssize_t n = text ? io_read_up_to(fd, text, (size_t)st.st_size) : -ENOMEM;
+        if (!text || n < 0) {
+                snprintf(ret_error->text, sizeof(ret_error->text), "%s", strerror((int)-n));
+                free(text);
+                return (int)n;
         }
-        *ret_digest = hash_contents(*ret_text, n);
-        error = ldirectord_validate_text(*ret_text, n, ret_error);
-        if (error) {
-                free(*ret_text);
-                *ret_text = NULL;
-        }
+        text[n] = '\0';
+        *ret_digest = hash_contents(text, (size_t)n);
+        int error = ldirectord_validate_text(text, (size_t)n, ret_error);
+        if (error)
+                free(text);
+        else
+                *ret_text = text;
         return error;
 }
 

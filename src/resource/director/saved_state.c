@@ -3,6 +3,7 @@
 #include "resource/director/saved_state.h"
 
 #include "base/array.h"
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -71,16 +72,6 @@ int lb_service_key_parse(const char *text, struct lb_service_key *ret_key)
         return 0;
 }
 
-/* Replaces the file with `text`, and frees `text`. If `whole` is false, the text is incomplete and the result
- * is -ENOMEM. */
-static int replace_file_and_free(const char *path, char *text, size_t n, bool whole)
-{
-        int error = whole ? file_replace(path, text, n, 0600) : -ENOMEM;
-
-        free(text);
-        return error;
-}
-
 static void close_drain_file(struct drain_list *d)
 {
         if (d->file)
@@ -97,7 +88,8 @@ void director_drains_free(struct drain_list *d)
 
 static int rewrite_drain_file(const char *path, struct drain_list *d)
 {
-        char *text = NULL, endpoint[SERVER_TEXT_SIZE];
+        auto_free char *text = NULL;
+        char endpoint[SERVER_TEXT_SIZE];
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -107,8 +99,7 @@ static int rewrite_drain_file(const char *path, struct drain_list *d)
                 fprintf(to, "%s%s\n", d->server[i].exception ? "-" : "",
                         lb_endpoint_format(&d->server[i].ip, d->server[i].port, endpoint));
         close_drain_file(d);
-        bool whole = fclose(to) == 0; /* fclose() sets `text` and `n`. */
-        int error = replace_file_and_free(path, text, n, whole);
+        int error = fclose(to) == 0 ? file_replace(path, text, n, 0600) : -ENOMEM;
         d->lines = error ? SIZE_MAX : d->count;
         return error;
 }
@@ -151,7 +142,8 @@ int director_save_drain(const char *path, struct drain_list *d, const struct dra
 
 int director_save_services(const char *path, const struct lb_table *t)
 {
-        char *text = NULL, key[SERVICE_KEY_TEXT_SIZE];
+        auto_free char *text = NULL;
+        char key[SERVICE_KEY_TEXT_SIZE];
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -159,19 +151,18 @@ int director_save_services(const char *path, const struct lb_table *t)
                 return -ENOMEM;
         for (size_t i = 0; i < t->count; i++)
                 fprintf(to, "%s\n", lb_service_key_format(&t->service[i].key, key));
-        bool whole = fclose(to) == 0;
-        return replace_file_and_free(path, text, n, whole);
+        return fclose(to) == 0 ? file_replace(path, text, n, 0600) : -ENOMEM;
 }
 
 static void for_each_line(const char *path, void (*take)(void *to, const char *line), void *to)
 {
-        char *text = calloc(1, FILE_SIZE_MAX + 1), *save = NULL;
-        ssize_t n = text ? file_read(path, text, FILE_SIZE_MAX) : -ENOMEM;
+        auto_free char *text = NULL;
+        char *save = NULL;
 
-        for (char *line = n > 0 ? strtok_r(text, "\n", &save) : NULL; line;
-             line = strtok_r(NULL, "\n", &save))
+        if (file_read_all(path, FILE_SIZE_MAX, &text) <= 0)
+                return;
+        for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
                 take(to, line);
-        free(text);
 }
 
 static void parse_drain_line(void *to, const char *line)
@@ -202,11 +193,9 @@ void director_load_drains(const char *path, struct drain_list *ret_drains)
 
 void director_load_services(const char *path, struct lb_table *ret_table)
 {
-        const struct virtual_service *twin;
-
         *ret_table = (struct lb_table){0};
         for_each_line(path, parse_service_line, ret_table);
-        if (!lb_table_sort(ret_table, &twin))
-                lb_table_free(
-                        ret_table); /* director_save_services() writes no duplicates, so distrust the file. */
+        /* director_save_services() writes no duplicates, so distrust a file that has any. */
+        if (!lb_table_sort(ret_table, NULL))
+                lb_table_free(ret_table);
 }

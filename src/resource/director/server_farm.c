@@ -9,19 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* --- Index by address --- */
-
 /* An index that finds a real server's entries in a plan by its address. One server can belong to many
  * services. */
-
 struct server_index_entry {
         size_t service, server;
         const struct real_server *real; /* points into the plan, which must outlive the index */
-};
-
-struct server_index {
-        size_t count;
-        struct server_index_entry *entry; /* sorted by address and port */
 };
 
 static int compare_by_endpoint(const void *one, const void *two)
@@ -32,55 +24,6 @@ static int compare_by_endpoint(const void *one, const void *two)
 
         return by || a->service == b->service ? by : a->service < b->service ? -1 : 1;
 }
-
-/* Builds the index; {0} is the empty index. Returns 0 or -ENOMEM. */
-static int server_index_build(const struct director_plan *plan, struct server_index *ret_index)
-{
-        size_t count = 0, n = 0;
-
-        for (size_t i = 0; i < plan->service_count; i++)
-                count += plan->service[i].server_count;
-        struct server_index_entry *place = calloc(count + 1, sizeof(*place));
-        if (!place)
-                return -ENOMEM;
-        for (size_t i = 0; i < plan->service_count; i++)
-                for (size_t j = 0; j < plan->service[i].server_count; j++)
-                        place[n++] = (struct server_index_entry){i, j, &plan->service[i].server[j].real};
-        qsort(place, n, sizeof(*place), compare_by_endpoint);
-        *ret_index = (struct server_index){n, place};
-        return 0;
-}
-
-/* Returns the number of entries that sort before `r`. */
-static size_t find_lower_bound(const struct server_index *servers, const struct real_server *r)
-{
-        size_t low = 0, high = servers->count;
-
-        while (low < high) {
-                size_t middle = low + (high - low) / 2;
-                if (lb_server_compare(servers->entry[middle].real, r) < 0)
-                        low = middle + 1;
-                else
-                        high = middle;
-        }
-        return low;
-}
-
-/* Returns the first of `*ret_count` consecutive entries for the server. Port 0 matches every port. */
-static const struct server_index_entry *server_index_find(const struct server_index *servers,
-                                                          const struct ip *ip, uint16_t port,
-                                                          size_t *ret_count)
-{
-        size_t first = find_lower_bound(servers, &(struct real_server){.ip = *ip, .port = port}), n = 0;
-
-        while (first + n < servers->count && ip_equal(&servers->entry[first + n].real->ip, ip) &&
-               (port == 0 || servers->entry[first + n].real->port == port))
-                n++;
-        *ret_count = n;
-        return servers->entry + first;
-}
-
-/* --- The farm --- */
 
 /* Minimum interval between weight increases during slow start. Each increase is a change to the kernel's
  * table. */
@@ -125,11 +68,12 @@ struct farm {
         struct last_probe *probe;      /* indexed by check */
         size_t binding_count;
         struct check_binding *binding; /* sorted by check */
-        struct server_index server_index;
-        size_t slow_start_count;         /* number of servers in slow start */
-        instant fallback_due;            /* next run of remove_drained_fallbacks() */
-        size_t queue_head, queue_length; /* head index and length of the queue in `changed_queue` */
-        size_t *changed_queue;           /* queue of changed services; capacity: the number of services */
+        size_t entry_count;
+        struct server_index_entry *entry; /* sorted by address and port */
+        size_t slow_start_count;          /* number of servers in slow start */
+        instant fallback_due;             /* next run of remove_drained_fallbacks() */
+        size_t queue_head, queue_length;  /* head index and length of the queue in `changed_queue` */
+        size_t *changed_queue;            /* queue of changed services; capacity: the number of services */
 };
 
 static int compare_by_check(const void *one, const void *two)
@@ -157,6 +101,52 @@ static bool build_check_bindings(struct farm *f)
         if (f->binding)
                 qsort(f->binding, f->binding_count, sizeof(*f->binding), compare_by_check);
         return f->binding;
+}
+
+static bool build_server_index(struct farm *f)
+{
+        const struct director_plan *p = f->plan;
+        size_t count = 0;
+
+        for (size_t i = 0; i < p->service_count; i++)
+                count += p->service[i].server_count;
+        f->entry = calloc(count + 1, sizeof(*f->entry));
+        if (!f->entry)
+                return false;
+        for (size_t i = 0; i < p->service_count; i++)
+                for (size_t j = 0; j < p->service[i].server_count; j++)
+                        f->entry[f->entry_count++] =
+                                (struct server_index_entry){i, j, &p->service[i].server[j].real};
+        qsort(f->entry, count, sizeof(*f->entry), compare_by_endpoint);
+        return true;
+}
+
+/* Returns the number of entries that sort before `r`. */
+static size_t find_lower_bound(const struct farm *f, const struct real_server *r)
+{
+        size_t low = 0, high = f->entry_count;
+
+        while (low < high) {
+                size_t middle = low + (high - low) / 2;
+                if (lb_server_compare(f->entry[middle].real, r) < 0)
+                        low = middle + 1;
+                else
+                        high = middle;
+        }
+        return low;
+}
+
+/* Returns the first of `*ret_count` consecutive entries for the server. Port 0 matches every port. */
+static const struct server_index_entry *server_index_find(const struct farm *f, const struct ip *ip,
+                                                          uint16_t port, size_t *ret_count)
+{
+        size_t first = find_lower_bound(f, &(struct real_server){.ip = *ip, .port = port}), n = 0;
+
+        while (first + n < f->entry_count && ip_equal(&f->entry[first + n].real->ip, ip) &&
+               (port == 0 || f->entry[first + n].real->port == port))
+                n++;
+        *ret_count = n;
+        return f->entry + first;
 }
 
 /* Queues the service for farm_pop_changed_service(), unless it is already queued. */
@@ -275,7 +265,6 @@ static void update_service_up_state(struct farm *f, size_t service)
 struct farm *farm_new(const struct director_plan *plan)
 {
         struct farm *f = calloc(1, sizeof(*f));
-        bool whole = f;
 
         if (!f)
                 return NULL;
@@ -286,8 +275,8 @@ struct farm *farm_new(const struct director_plan *plan)
         f->weight_percent = malloc(plan->check_count + 1);
         f->changed_queue = calloc(plan->service_count + 1, sizeof(*f->changed_queue));
         f->probe = calloc(plan->check_count + 1, sizeof(*f->probe));
-        whole = f->service && f->check_state && f->probe && f->weight_percent && f->changed_queue &&
-                build_check_bindings(f) && server_index_build(plan, &f->server_index) == 0;
+        bool whole = f->service && f->check_state && f->probe && f->weight_percent && f->changed_queue &&
+                     build_check_bindings(f) && build_server_index(f);
         if (f->weight_percent)
                 memset(f->weight_percent, 100, plan->check_count + 1);
         for (size_t i = 0; whole && i < plan->service_count; i++) {
@@ -323,7 +312,7 @@ void farm_free(struct farm *f)
         free(f->weight_percent);
         free(f->binding);
         free(f->changed_queue);
-        free(f->server_index.entry);
+        free(f->entry);
         free(f);
 }
 
@@ -381,10 +370,8 @@ static bool update_server_from_checks(struct farm *f, const struct check_binding
 static const struct check_binding *first_check_binding(const struct farm *f, size_t check)
 {
         struct check_binding sought = {.check = check};
-        const struct check_binding *binding = f->binding_count
-                                                      ? bsearch(&sought, f->binding, f->binding_count,
-                                                                sizeof(*f->binding), compare_by_check)
-                                                      : NULL;
+        const struct check_binding *binding =
+                bsearch(&sought, f->binding, f->binding_count, sizeof(*f->binding), compare_by_check);
 
         while (binding && binding > f->binding && binding[-1].check == check)
                 binding--;
@@ -470,7 +457,7 @@ bool farm_set_weight_percent(struct farm *f, size_t check, uint8_t percent)
 size_t farm_set_drained(struct farm *f, const struct ip *ip, uint16_t port, bool drain)
 {
         size_t places;
-        const struct server_index_entry *at = server_index_find(&f->server_index, ip, port, &places);
+        const struct server_index_entry *at = server_index_find(f, ip, port, &places);
 
         for (size_t n = 0; n < places; n++, at++) {
                 struct farm_server *s = &f->service[at->service].server[at->server];
@@ -486,7 +473,7 @@ size_t farm_set_drained(struct farm *f, const struct ip *ip, uint16_t port, bool
 size_t farm_set_withdrawn(struct farm *f, const struct ip *ip, bool withdrawn, bool *ret_changed)
 {
         size_t places;
-        const struct server_index_entry *at = server_index_find(&f->server_index, ip, 0, &places);
+        const struct server_index_entry *at = server_index_find(f, ip, 0, &places);
 
         *ret_changed = places > 0 && f->service[at->service].server[at->server].withdrawn != withdrawn;
         for (size_t n = 0; *ret_changed && n < places; n++, at++) {
@@ -663,13 +650,12 @@ int farm_build_service(const struct farm *f, size_t i, instant now, struct virtu
         const struct plan_service *p = &f->plan->service[i];
         const struct farm_service *s = &f->service[i];
         bool fallback = !s->up && p->has_fallback, spare = can_spare_reserves(f, i, now);
-        int error = 0;
 
         *ret_service = p->service;
         ret_service->count = 0;
         ret_service->capacity = p->server_count + 1;
         ret_service->server = calloc(ret_service->capacity, sizeof(*ret_service->server));
-        error = ret_service->server ? 0 : -ENOMEM;
+        int error = ret_service->server ? 0 : -ENOMEM;
         for (size_t j = 0; j < p->server_count && !error; j++) {
                 struct real_server r = p->server[j].real;
                 if (!needs_table_entry(p, &s->server[j]))
@@ -698,7 +684,6 @@ const struct director_plan *farm_get_plan(const struct farm *f)
 
 int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_table)
 {
-        const struct virtual_service *twin;
         int error = 0;
 
         *ret_table = (struct lb_table){0};
@@ -711,7 +696,7 @@ int farm_build_table(const struct farm *f, instant now, struct lb_table *ret_tab
         if (error)
                 lb_table_free(ret_table);
         else
-                lb_table_sort(ret_table, &twin);
+                lb_table_sort(ret_table, NULL);
         return error;
 }
 

@@ -82,7 +82,6 @@ int standby_build_service(const struct farm *f, size_t i, instant now, standby_i
 int standby_build_table(const struct farm *f, instant now, standby_is_local_fn *own, const void *user,
                         struct lb_table *ret_table)
 {
-        const struct virtual_service *twin;
         int error = 0;
 
         *ret_table = (struct lb_table){0};
@@ -97,6 +96,6 @@ int standby_build_table(const struct farm *f, instant now, standby_is_local_fn *
         if (error)
                 lb_table_free(ret_table);
         else
-                lb_table_sort(ret_table, &twin);
+                lb_table_sort(ret_table, NULL);
         return error;
 }

@@ -65,13 +65,14 @@ static void format_ipvs_instance_id(char text[static 64])
  * to that server. The sysctls are set only once, so that an administrator can change them afterwards. */
 static void enable_connection_expiry(const struct director *d)
 {
-        char path[DIRECTOR_PATH_SIZE], now[64], before[64] = "";
+        char now[64], before[64];
         const char *slash = strrchr(d->state_prefix, '/');
+        const char *path =
+                slash ? PATH_FORMAT("%.*s/ipvs-settings", (int)(slash - d->state_prefix), d->state_prefix)
+                      : "./ipvs-settings";
 
-        snprintf(path, sizeof(path), "%.*s/ipvs-settings", slash ? (int)(slash - d->state_prefix) : 1,
-                 slash ? d->state_prefix : ".");
         format_ipvs_instance_id(now);
-        file_read(path, before, sizeof(before) - 1);
+        (void)file_read_text(path, before, sizeof(before));
         if (strcmp(now, before) == 0)
                 return;
         ipvs_set_sysctl("expire_nodest_conn", "1", "connections to a removed real server can hang");
@@ -161,7 +162,6 @@ static void on_change_rejected(void *user, const struct lb_change *c, int error)
  * removed. */
 static int record_planned_services_as_owned(struct director *d)
 {
-        const struct virtual_service *twin;
         struct lb_table fresh = {0};
         char path[DIRECTOR_PATH_SIZE];
         int error = 0;
@@ -173,7 +173,7 @@ static int record_planned_services_as_owned(struct director *d)
         }
         for (size_t i = 0; i < fresh.count && !error; i++)
                 error = lb_table_add_service(&d->ipvs.owned, &fresh.service[i]) ? 0 : -ENOMEM;
-        lb_table_sort(&d->ipvs.owned, &twin);
+        lb_table_sort(&d->ipvs.owned, NULL);
         if (!error && fresh.count)
                 error = director_save_services(director_state_path(d, "services", path), &d->ipvs.owned);
         lb_table_free(&fresh);

@@ -81,26 +81,8 @@ static void ipvs_put_service(struct nlmsghdr *request, const struct virtual_serv
         mnl_attr_nest_end(request, nest);
 }
 
-static void put_endpoint(struct nlmsghdr *request, const struct real_server *r)
+static void put_server_settings(struct nlmsghdr *request, const struct real_server *r)
 {
-        mnl_attr_put_u16(request, IPVS_DEST_ATTR_ADDR_FAMILY, r->ip.family);
-        mnl_attr_put(request, IPVS_DEST_ATTR_ADDR, ADDRESS_SIZE, r->ip.bytes);
-        mnl_attr_put_u16(request, IPVS_DEST_ATTR_PORT, htons(r->port));
-}
-
-static void ipvs_put_server_key(struct nlmsghdr *request, const struct real_server *r)
-{
-        struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_DEST);
-
-        put_endpoint(request, r);
-        mnl_attr_nest_end(request, nest);
-}
-
-static void ipvs_put_server(struct nlmsghdr *request, const struct real_server *r)
-{
-        struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_DEST);
-
-        put_endpoint(request, r);
         mnl_attr_put_u32(request, IPVS_DEST_ATTR_FWD_METHOD, forward_flag[r->forward]);
         mnl_attr_put_u32(request, IPVS_DEST_ATTR_WEIGHT, r->weight);
         if (r->forward == FORWARD_TUNNEL) {
@@ -110,6 +92,18 @@ static void ipvs_put_server(struct nlmsghdr *request, const struct real_server *
         }
         mnl_attr_put_u32(request, IPVS_DEST_ATTR_U_THRESH, r->upper);
         mnl_attr_put_u32(request, IPVS_DEST_ATTR_L_THRESH, r->lower);
+}
+
+/* Appends the server's address and port and, unless `key_only` is set, its settings. */
+static void ipvs_put_server(struct nlmsghdr *request, const struct real_server *r, bool key_only)
+{
+        struct nlattr *nest = mnl_attr_nest_start(request, IPVS_CMD_ATTR_DEST);
+
+        mnl_attr_put_u16(request, IPVS_DEST_ATTR_ADDR_FAMILY, r->ip.family);
+        mnl_attr_put(request, IPVS_DEST_ATTR_ADDR, ADDRESS_SIZE, r->ip.bytes);
+        mnl_attr_put_u16(request, IPVS_DEST_ATTR_PORT, htons(r->port));
+        if (!key_only)
+                put_server_settings(request, r);
         mnl_attr_nest_end(request, nest);
 }
 
@@ -300,25 +294,6 @@ static bool ipvs_parse_server(const struct nlmsghdr *message, sa_family_t family
         return true;
 }
 
-/* Parses a sync daemon into the element of `daemon` that corresponds to its role. */
-static void ipvs_parse_sync_daemon(const struct nlmsghdr *message, struct sync_daemon daemon[static 2])
-{
-        const struct nlattr *by[ATTRIBUTES_MAX];
-
-        if (!parse_nested_attributes(message, IPVS_CMD_ATTR_DAEMON, by))
-                return;
-        struct sync_daemon d = {
-                .running = true,
-                .id = (uint8_t)get_integer(by[IPVS_DAEMON_ATTR_SYNC_ID]),
-        };
-        get_string(by[IPVS_DAEMON_ATTR_MCAST_IFN], d.interface, sizeof(d.interface));
-        uint64_t state = get_integer(by[IPVS_DAEMON_ATTR_STATE]);
-        if (state == IP_VS_STATE_MASTER)
-                daemon[SYNC_MASTER] = d;
-        else if (state == IP_VS_STATE_BACKUP)
-                daemon[SYNC_BACKUP] = d;
-}
-
 static struct nlmsghdr *init_request(struct ipvs_client *ipvs, void *buffer, uint16_t type, uint8_t command,
                                      uint16_t flags)
 {
@@ -419,14 +394,13 @@ static int on_service_reply(const struct nlmsghdr *message, void *user)
 int ipvs_read_services(struct ipvs_client *ipvs, struct lb_table *ret_table)
 {
         char buffer[REQUEST_SIZE];
-        const struct virtual_service *twin;
         int error;
 
         *ret_table = (struct lb_table){0};
         error = execute_request(ipvs,
                                 init_request(ipvs, buffer, ipvs->family, IPVS_CMD_GET_SERVICE, NLM_F_DUMP),
                                 on_service_reply, ret_table);
-        if (!error && !lb_table_sort(ret_table, &twin))
+        if (!error && !lb_table_sort(ret_table, NULL))
                 error = -EINTR; /* A duplicate means that the table changed during the dump. */
         if (error)
                 lb_table_free(ret_table);
@@ -477,16 +451,11 @@ int ipvs_read_table(struct ipvs_client *ipvs, struct lb_table *ret_table)
         return error;
 }
 
-static uint8_t command_for_change(enum lb_change_type kind)
-{
-        static const uint8_t command[] = {
-                [CHANGE_SERVICE_ADD] = IPVS_CMD_NEW_SERVICE, [CHANGE_SERVICE_UPDATE] = IPVS_CMD_SET_SERVICE,
-                [CHANGE_SERVER_ADD] = IPVS_CMD_NEW_DEST,     [CHANGE_SERVER_UPDATE] = IPVS_CMD_SET_DEST,
-                [CHANGE_SERVER_REMOVE] = IPVS_CMD_DEL_DEST,  [CHANGE_SERVICE_REMOVE] = IPVS_CMD_DEL_SERVICE,
-        };
-
-        return command[kind];
-}
+static const uint8_t change_commands[] = {
+        [CHANGE_SERVICE_ADD] = IPVS_CMD_NEW_SERVICE, [CHANGE_SERVICE_UPDATE] = IPVS_CMD_SET_SERVICE,
+        [CHANGE_SERVER_ADD] = IPVS_CMD_NEW_DEST,     [CHANGE_SERVER_UPDATE] = IPVS_CMD_SET_DEST,
+        [CHANGE_SERVER_REMOVE] = IPVS_CMD_DEL_DEST,  [CHANGE_SERVICE_REMOVE] = IPVS_CMD_DEL_SERVICE,
+};
 
 static void put_change(struct nlmsghdr *request, const struct lb_change *c)
 {
@@ -496,12 +465,9 @@ static void put_change(struct nlmsghdr *request, const struct lb_change *c)
         case CHANGE_SERVICE_REMOVE: ipvs_put_service_key(request, &c->service->key); break;
         case CHANGE_SERVER_ADD:
         case CHANGE_SERVER_UPDATE:
-                ipvs_put_service_key(request, &c->service->key);
-                ipvs_put_server(request, c->server);
-                break;
         case CHANGE_SERVER_REMOVE:
                 ipvs_put_service_key(request, &c->service->key);
-                ipvs_put_server_key(request, c->server);
+                ipvs_put_server(request, c->server, c->type == CHANGE_SERVER_REMOVE);
                 break;
         }
 }
@@ -511,35 +477,35 @@ static void put_change(struct nlmsghdr *request, const struct lb_change *c)
  *
  * Asking the last real request for an acknowledgment would not be enough. The kernel sends no reply to a
  * request that fails with EINTR (netlink_rcv_skb()), so the caller could wait forever. A request to stop a
- * sync daemon whose kernel thread has not run yet fails in that way. */
-static void put_batch_terminator(struct ipvs_client *ipvs, void *buffer)
+ * sync daemon whose kernel thread has not run yet fails in that way. Returns the size of the request. */
+static size_t put_batch_terminator(struct ipvs_client *ipvs, void *buffer)
 {
         struct nlmsghdr *end = mnl_nlmsg_put_header(buffer);
 
         end->nlmsg_type = NLMSG_NOOP;
         end->nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK;
         end->nlmsg_seq = ++ipvs->sequence;
+        return end->nlmsg_len;
 }
 
-typedef void error_fn(void *user, size_t i, int error);
-
-/* Sends a batch of `count` requests with consecutive sequence numbers from `first`, followed by the no-op
- * from put_batch_terminator(). Calls `on_error` with the index of each rejected request. */
-static int execute_batch(struct ipvs_client *ipvs, struct mnl_nlmsg_batch *batch, uint32_t first,
-                         size_t count, error_fn *on_error, void *user)
+/* Sends the `count` latest requests, which take `size` bytes of `requests`, followed by the no-op from
+ * put_batch_terminator(). Stores the error of each rejected request in `refused`, even if the call fails. */
+static int execute_batch(struct ipvs_client *ipvs, char *requests, size_t size, size_t count, int *refused)
 {
+        uint32_t first = ipvs->sequence + 1 - (uint32_t)count;
         char reply[REPLY_SIZE];
         bool ended = false;
 
-        if (mnl_socket_sendto(ipvs->socket, mnl_nlmsg_batch_head(batch), mnl_nlmsg_batch_size(batch)) == -1)
+        assert(size <= count * REQUEST_SIZE);
+        size += put_batch_terminator(ipvs, requests + size);
+        if (mnl_socket_sendto(ipvs->socket, requests, size) == -1)
                 return -errno;
         while (!ended) {
-                ssize_t size = mnl_socket_recvfrom(ipvs->socket, reply, sizeof(reply));
-                if (size == -1 && errno == EINTR)
+                int left = (int)mnl_socket_recvfrom(ipvs->socket, reply, sizeof(reply));
+                if (left == -1 && errno == EINTR)
                         continue;
-                if (size == -1)
+                if (left == -1)
                         return -errno;
-                int left = (int)size;
                 for (const struct nlmsghdr *m = (void *)reply; mnl_nlmsg_ok(m, left);
                      m = mnl_nlmsg_next(m, &left)) {
                         const struct nlmsgerr *answer = mnl_nlmsg_get_payload(m);
@@ -548,46 +514,26 @@ static int execute_batch(struct ipvs_client *ipvs, struct mnl_nlmsg_batch *batch
                                 continue; /* Skip leftovers of an earlier, abandoned request. */
                         ended |= i == count;
                         if (i < count && answer->error)
-                                on_error(user, i, answer->error);
+                                refused[i] = answer->error;
                 }
         }
         return 0;
 }
 
-struct change_batch {
-        const struct lb_change *change;
-        ipvs_rejected_fn *on_refused;
-        void *user;
-};
-
-static void on_change_rejected(void *user, size_t i, int error)
-{
-        const struct change_batch *batch = user;
-
-        batch->on_refused(batch->user, &batch->change[i], error);
-}
-
 /* Sends `count` changes in one system call. The kernel replies only to those that it rejects. */
-static int apply_change_batch(struct ipvs_client *ipvs, struct change_batch *p, size_t count)
+static int apply_change_batch(struct ipvs_client *ipvs, const struct lb_change *change, size_t count,
+                              int *refused)
 {
         char requests[(BATCH_SIZE + 1) * REQUEST_SIZE];
-        struct mnl_nlmsg_batch *batch = mnl_nlmsg_batch_start(requests, sizeof(requests));
-        uint32_t first = ipvs->sequence + 1;
+        size_t size = 0;
 
-        if (!batch)
-                return -ENOMEM;
         for (size_t i = 0; i < count; i++) {
-                put_change(init_request(ipvs, mnl_nlmsg_batch_current(batch), ipvs->family,
-                                        command_for_change(p->change[i].type), 0),
-                           &p->change[i]);
-                mnl_nlmsg_batch_next(batch);
+                struct nlmsghdr *request =
+                        init_request(ipvs, requests + size, ipvs->family, change_commands[change[i].type], 0);
+                put_change(request, &change[i]);
+                size += request->nlmsg_len;
         }
-        put_batch_terminator(ipvs, mnl_nlmsg_batch_current(batch));
-        bool fits = mnl_nlmsg_batch_next(batch);
-        assert(fits);
-        int error = execute_batch(ipvs, batch, first, count, on_change_rejected, p);
-        mnl_nlmsg_batch_stop(batch);
-        return error;
+        return execute_batch(ipvs, requests, size, count, refused);
 }
 
 int ipvs_apply_changes(struct ipvs_client *ipvs, const struct lb_change *change, size_t count,
@@ -596,9 +542,12 @@ int ipvs_apply_changes(struct ipvs_client *ipvs, const struct lb_change *change,
         int error = 0;
 
         for (size_t done = 0; done < count && !error; done += BATCH_SIZE) {
-                struct change_batch batch = {.change = change + done, .on_refused = on_refused, .user = user};
-                error = apply_change_batch(ipvs, &batch,
-                                           count - done < BATCH_SIZE ? count - done : BATCH_SIZE);
+                size_t n = count - done < BATCH_SIZE ? count - done : BATCH_SIZE;
+                int refused[BATCH_SIZE] = {0};
+                error = apply_change_batch(ipvs, change + done, n, refused);
+                for (size_t i = 0; i < n; i++)
+                        if (refused[i])
+                                on_refused(user, &change[done + i], refused[i]);
         }
         return error;
 }
@@ -630,9 +579,24 @@ const char *ipvs_explain_error(const struct lb_change *c, int error, char text[s
         return text;
 }
 
+/* Parses a sync daemon into the element of the array `user` that corresponds to its role. */
 static int on_sync_daemon_reply(const struct nlmsghdr *message, void *user)
 {
-        ipvs_parse_sync_daemon(message, user);
+        const struct nlattr *by[ATTRIBUTES_MAX];
+        struct sync_daemon *daemon = user;
+
+        if (!parse_nested_attributes(message, IPVS_CMD_ATTR_DAEMON, by))
+                return MNL_CB_OK;
+        struct sync_daemon d = {
+                .running = true,
+                .id = (uint8_t)get_integer(by[IPVS_DAEMON_ATTR_SYNC_ID]),
+        };
+        get_string(by[IPVS_DAEMON_ATTR_MCAST_IFN], d.interface, sizeof(d.interface));
+        uint64_t state = get_integer(by[IPVS_DAEMON_ATTR_STATE]);
+        if (state == IP_VS_STATE_MASTER)
+                daemon[SYNC_MASTER] = d;
+        else if (state == IP_VS_STATE_BACKUP)
+                daemon[SYNC_BACKUP] = d;
         return MNL_CB_OK;
 }
 
@@ -646,28 +610,15 @@ int ipvs_read_sync_daemons(struct ipvs_client *ipvs, struct sync_daemon ret_daem
                                on_sync_daemon_reply, ret_daemon);
 }
 
-static void store_error(void *user, size_t i, int error)
-{
-        *(int *)user = error;
-}
-
 static int send_sync_daemon_command(struct ipvs_client *ipvs, uint8_t command, enum sync_role role,
                                     const struct sync_daemon *d)
 {
-        char requests[2 * REQUEST_SIZE];
-        struct mnl_nlmsg_batch *batch = mnl_nlmsg_batch_start(requests, sizeof(requests));
-        uint32_t first = ipvs->sequence + 1;
+        char buffer[2 * REQUEST_SIZE];
+        struct nlmsghdr *request = init_request(ipvs, buffer, ipvs->family, command, 0);
         int refused = 0;
 
-        if (!batch)
-                return -ENOMEM;
-        ipvs_put_sync_daemon(init_request(ipvs, mnl_nlmsg_batch_current(batch), ipvs->family, command, 0),
-                             role, d);
-        mnl_nlmsg_batch_next(batch);
-        put_batch_terminator(ipvs, mnl_nlmsg_batch_current(batch));
-        mnl_nlmsg_batch_next(batch);
-        int error = execute_batch(ipvs, batch, first, 1, store_error, &refused);
-        mnl_nlmsg_batch_stop(batch);
+        ipvs_put_sync_daemon(request, role, d);
+        int error = execute_batch(ipvs, buffer, request->nlmsg_len, 1, &refused);
         return error ? error : refused;
 }
 

@@ -54,14 +54,11 @@ static void init_backend(struct director *d)
 static bool load_saved_state(const struct director *d, struct saved_state *ret_state)
 {
         char path[DIRECTOR_PATH_SIZE], text[64];
-        ssize_t n = file_read(director_state_path(d, "nft", path), text, sizeof(text) - 1);
+        ssize_t n = file_read_text(director_state_path(d, "nft", path), text, sizeof(text));
 
         *ret_state = (struct saved_state){0};
-        if (n < 0)
-                return false;
-        text[n] = '\0';
         sscanf(text, "%16s %" SCNx64, ret_state->digest, &ret_state->table_hash);
-        return true;
+        return n >= 0;
 }
 
 static uint64_t hash_table_contents(const struct lb_table *t)
@@ -135,7 +132,6 @@ static void start_helper_job(struct director *d, enum nft_job_type what, const c
 static void start_apply_job(struct director *d, const char *how)
 {
         char path[DIRECTOR_PATH_SIZE], *text = NULL;
-        struct saved_state saved;
         size_t n = 0;
         FILE *to = open_memstream(&text, &n);
 
@@ -148,7 +144,7 @@ static void start_apply_job(struct director *d, const char *how)
         if (!to || fclose(to) != 0) {
                 director_fail_task(d, strerror(ENOMEM));
         } else {
-                if (d->task == TASK_START && !load_saved_state(d, &saved))
+                if (d->task == TASK_START && !director_nft_was_used(d))
                         /* Create the state file first, so that a process that starts after a crash knows that
                          * a table might exist. */
                         file_replace(director_state_path(d, "nft", path), "-\n", 2, 0600);
@@ -157,25 +153,18 @@ static void start_apply_job(struct director *d, const char *how)
         free(text);
 }
 
-static bool check_services_supported(struct director *d)
-{
-        char why[NFT_ERROR_SIZE];
-
-        for (size_t i = 0; i < d->desired.count; i++)
-                if (!nft_supports_service(&d->desired.service[i], why)) {
-                        director_fail_task(d, why);
-                        return false;
-                }
-        return true;
-}
-
+/* Fails the task and returns false if the table cannot be built, or nftables does not support it. */
 static bool build_desired_table(struct director *d)
 {
+        char why[NFT_ERROR_SIZE];
         int error = director_build_desired_table(d);
+        bool supported = true;
 
-        if (error)
-                director_fail_task(d, strerror(-error));
-        return !error && check_services_supported(d);
+        for (size_t i = 0; !error && supported && i < d->desired.count; i++)
+                supported = nft_supports_service(&d->desired.service[i], why);
+        if (error || !supported)
+                director_fail_task(d, error ? strerror(-error) : why);
+        return !error && supported;
 }
 
 /* --- results --- */
@@ -340,11 +329,6 @@ static int compare_by_name(const void *a, const void *b)
         return strcmp(((const struct named_server *)a)->name, ((const struct named_server *)b)->name);
 }
 
-static int compare_key_to_name(const void *name, const void *one)
-{
-        return strcmp(name, ((const struct named_server *)one)->name);
-}
-
 static struct named_server *index_servers_by_name(struct lb_table *t, size_t *ret_count)
 {
         size_t count = 0, n = 0;
@@ -367,13 +351,13 @@ static struct named_server *index_servers_by_name(struct lb_table *t, size_t *re
 
 static void parse_counter_line(const struct named_server *all, size_t count, const char *line, uint64_t ms)
 {
-        char name[NFT_OBJECT_NAME_SIZE];
+        struct named_server sought;
         unsigned long long made;
         unsigned active, inactive;
 
-        if (sscanf(line, "%127s %llu %u %u", name, &made, &active, &inactive) != 4)
+        if (sscanf(line, "%127s %llu %u %u", sought.name, &made, &active, &inactive) != 4)
                 return;
-        const struct named_server *one = bsearch(name, all, count, sizeof(*all), compare_key_to_name);
+        const struct named_server *one = bsearch(&sought, all, count, sizeof(*all), compare_by_name);
         if (!one)
                 return;
         struct traffic_counters *t = &one->server->traffic;

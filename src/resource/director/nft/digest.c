@@ -130,8 +130,7 @@ static int on_set_reply(const struct nlmsghdr *message, void *user)
         if (!ARRAY_RESERVE(context->set, context->set_capacity, context->set_count + 1))
                 return MNL_CB_ERROR;
         struct set_entry *s = &context->set[context->set_count++];
-        strncpy(s->name, mnl_attr_get_str(by[NFTA_SET_NAME]), sizeof(s->name) - 1);
-        s->name[sizeof(s->name) - 1] = '\0';
+        text_copy(s->name, sizeof(s->name), mnl_attr_get_str(by[NFTA_SET_NAME]));
         return MNL_CB_OK;
 }
 
@@ -172,13 +171,11 @@ static int on_elements_reply(const struct nlmsghdr *message, void *user)
 
 static int on_generation_reply(const struct nlmsghdr *message, void *user)
 {
-        const struct nlattr *a;
+        const struct nlattr *by[ATTRIBUTES_MAX];
 
-        mnl_attr_for_each(a, message, sizeof(struct nfgenmsg))
-        {
-                if (mnl_attr_get_type(a) == NFTA_GEN_ID)
-                        *(uint32_t *)user = ntohl(mnl_attr_get_u32(a));
-        }
+        index_attributes(message, by);
+        if (by[NFTA_GEN_ID])
+                *(uint32_t *)user = ntohl(mnl_attr_get_u32(by[NFTA_GEN_ID]));
         return MNL_CB_OK;
 }
 

@@ -60,7 +60,6 @@ static int parse_server_line(const char *line, struct virtual_service *to)
 int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
 {
         struct virtual_service *service = NULL;
-        const struct virtual_service *twin;
         char line[LINE_SIZE];
         bool whole = false;
         int error = 0;
@@ -68,12 +67,12 @@ int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
         *ret_table = (struct lb_table){0};
         while (!error && !whole && fgets(line, sizeof(line), from)) {
                 whole = strcmp(line, NFT_PROTOCOL_END_MARKER "\n") == 0;
-                if (whole)
-                        break;
-                error = text_starts_with(line, "server ") ? parse_server_line(line, service)
-                                                          : parse_service_line(line, ret_table, &service);
+                if (!whole)
+                        error = text_starts_with(line, "server ")
+                                        ? parse_server_line(line, service)
+                                        : parse_service_line(line, ret_table, &service);
         }
-        if (!error && (!whole || !lb_table_sort(ret_table, &twin)))
+        if (!error && (!whole || !lb_table_sort(ret_table, NULL)))
                 error = -EBADMSG;
         if (error)
                 lb_table_free(ret_table);

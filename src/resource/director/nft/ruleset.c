@@ -14,8 +14,6 @@
 
 /* --- Object names --- */
 
-/* Formats the nftables object names of services and servers. */
-
 static const char *format_ip_for_name(const struct ip *ip, char text[static IP_TEXT_SIZE])
 {
         ip_format(ip, text);
@@ -323,30 +321,22 @@ static void emit_service_key(const struct virtual_service *s, FILE *to)
                 s->key.port);
 }
 
-static void emit_dispatch_entry(const struct virtual_service *s, struct set_element_writer *to)
-{
-        char name[NFT_OBJECT_NAME_SIZE];
-
-        emit_service_key(s, begin_set_element(to));
-        fprintf(to->to, " : goto %s", nft_service_name(&s->key, name));
-}
-
 /* Adds the map elements that direct packets to the services' chains, with one command per address family. The
  * chains must already exist. */
 static void emit_dispatch_entries(const struct nft_ruleset_options *style,
                                   const struct virtual_service *service, size_t count, FILE *to)
 {
-        struct set_element_writer four = {to, style, "services", '4', false},
-                                  six = {to, style, "services", '6', false};
+        char name[NFT_OBJECT_NAME_SIZE];
 
-        for (size_t i = 0; i < count; i++)
-                if (ip_version_digit(&service[i]) == '4')
-                        emit_dispatch_entry(&service[i], &four);
-        finish_set_elements(&four);
-        for (size_t i = 0; i < count; i++)
-                if (ip_version_digit(&service[i]) == '6')
-                        emit_dispatch_entry(&service[i], &six);
-        finish_set_elements(&six);
+        for (const char *version = "46"; *version; version++) {
+                struct set_element_writer services = {to, style, "services", *version, false};
+                for (size_t i = 0; i < count; i++)
+                        if (ip_version_digit(&service[i]) == *version) {
+                                emit_service_key(&service[i], begin_set_element(&services));
+                                fprintf(to, " : goto %s", nft_service_name(&service[i].key, name));
+                        }
+                finish_set_elements(&services);
+        }
 }
 
 static void emit_add_service(const struct nft_ruleset_options *style, const struct virtual_service *s,

@@ -15,6 +15,7 @@
 #include "base/problem/problem.h"
 #include "base/problem/types.h"
 #include "base/text.h"
+#include "config/parser/argv.h"
 #include "resource/director/plan.h"
 #include "resource/engine/resource_ops.h"
 #include "state/paths.h"
@@ -92,21 +93,17 @@ static bool director_file_cache_load(const struct resource *r, const struct conf
         struct config_director before = *config;
         char path[PATH_SIZE], why[PLAN_ERROR_SIZE];
         struct director_plan kept = {0};
-        size_t count = plan->file_count, n = 0;
-        bool good = count > 0;
+        size_t count = plan->file_count;
 
-        before.prepared_plan = NULL;
         before.ldirectord = calloc(count + 1, sizeof(*before.ldirectord));
-        for (; before.ldirectord && good && n < count; n += good) {
-                good = cached_file_path(r, n, path) && is_cached_copy_of(path, plan->file[n].path);
-                before.ldirectord[n] = good ? strdup(path) : NULL;
-                good = before.ldirectord[n] != NULL;
+        bool good = count > 0 && before.ldirectord;
+        for (size_t i = 0; good && i < count; i++) {
+                if (cached_file_path(r, i, path) && is_cached_copy_of(path, plan->file[i].path))
+                        before.ldirectord[i] = strdup(path);
+                good = before.ldirectord[i] != NULL;
         }
-        good = before.ldirectord && good && plan_use_prebuilt_or_build(&before, &kept, why) == 0 &&
-               kept.file_count == count;
-        for (size_t i = 0; i < n; i++)
-                free(before.ldirectord[i]);
-        free(before.ldirectord);
+        good = good && plan_from_config(&before, &kept, why) == 0 && kept.file_count == count;
+        argv_free(before.ldirectord);
         if (!good) {
                 plan_free(&kept);
                 return false;
@@ -142,8 +139,7 @@ struct file_poll_result {
 
 struct director_file_poller {
         struct worker_thread *worker;
-        void (*on_result)(void *user, struct file_poll_result *l);
-        void *user;
+        struct resource *r;
         struct file_poll_result result; /* Belongs to the worker thread while it is busy. */
 };
 
@@ -176,55 +172,12 @@ static void free_poll_result(struct file_poll_result *result)
         plan_free(&result->plan);
 }
 
-static void on_worker_done(void *user)
-{
-        struct director_file_poller *poller = user;
-        struct file_poll_result result = poller->result;
-
-        poller->result = (struct file_poll_result){0};
-        poller->on_result(poller->user, &result);
-        free_poll_result(&result);
-}
-
 static void free_poller(void *user)
 {
         struct director_file_poller *poller = user;
 
         free_poll_result(&poller->result);
         free(poller);
-}
-
-/* Starts the worker thread. After each check of the files, `on_looked` is called in the event loop, and may
- * take ownership of the result's `plan`. Returns 0 or a negative errno. */
-static int director_file_poller_new(uv_loop_t *loop,
-                                    void (*on_looked)(void *user, struct file_poll_result *result),
-                                    void *user, struct director_file_poller **ret_poller)
-{
-        struct director_file_poller *poller = calloc(1, sizeof(*poller));
-
-        if (!poller)
-                return -ENOMEM;
-        poller->on_result = on_looked;
-        poller->user = user;
-        int error = worker_new(&(struct worker_setup){.loop = loop,
-                                                      .policy = SCHED_OTHER,
-                                                      .work = poll_files,
-                                                      .on_done = on_worker_done,
-                                                      .user = poller},
-                               &poller->worker);
-        if (error) {
-                free(poller);
-                return error;
-        }
-        *ret_poller = poller;
-        return 0;
-}
-
-/* Frees the worker without waiting for a check in progress. */
-static void director_file_poller_free(struct director_file_poller *poller)
-{
-        if (poller)
-                worker_abandon(poller->worker, free_poller);
 }
 
 /* Starts checking the ldirectord files for changes, unless a check is already in progress. With `read`, the
@@ -436,9 +389,9 @@ static bool is_current_file_list(const struct director_resource *d, const struct
         return same;
 }
 
-static void on_files_polled(void *user, struct file_poll_result *result)
+/* May take ownership of `result->plan`. */
+static void on_files_polled(struct resource *r, struct file_poll_result *result)
 {
-        struct resource *r = user;
         struct director_resource *d = as_director_resource(r);
         const struct config_director *config = find_director_config(r);
         bool counts = d->files_unread, changed = false;
@@ -472,6 +425,36 @@ static void on_files_polled(void *user, struct file_poll_result *result)
         update_eligibility(r);
 }
 
+static void on_worker_done(void *user)
+{
+        struct director_file_poller *poller = user;
+        struct file_poll_result result = poller->result;
+
+        poller->result = (struct file_poll_result){0};
+        on_files_polled(poller->r, &result);
+        free_poll_result(&result);
+}
+
+static int create_poller(struct director_resource *d)
+{
+        struct director_file_poller *poller = calloc(1, sizeof(*poller));
+        const struct worker_setup setup = {.loop = d->r.context->setup.loop,
+                                           .policy = SCHED_OTHER,
+                                           .work = poll_files,
+                                           .on_done = on_worker_done,
+                                           .user = poller};
+
+        if (!poller)
+                return -ENOMEM;
+        poller->r = &d->r;
+        int error = worker_new(&setup, &poller->worker);
+        if (error)
+                free(poller);
+        else
+                d->poller = poller;
+        return error;
+}
+
 /* Starts to monitor the ldirectord files for changes. The first check is deferred to the next loop iteration,
  * because it can report events, and the group that receives them might still be under construction. */
 static int watch_files(struct resource *r)
@@ -484,7 +467,7 @@ static int watch_files(struct resource *r)
                 d->poll_timer = loop_timer_new(r->context->setup.loop, on_poll_timer, r);
         int error = d->poll_timer ? 0 : -ENOMEM;
         if (!error && !d->poller)
-                error = director_file_poller_new(r->context->setup.loop, on_files_polled, r, &d->poller);
+                error = create_poller(d);
         if (!error)
                 loop_timer_set(d->poll_timer, SPAN_ZERO);
         return error;
@@ -565,9 +548,7 @@ static int director_resource_init(struct resource *r)
                                        .name = r->config.name,
                                        .checker_path = r->context->setup.checker_path,
                                        .never_active = !is_director_node(r->context, config),
-                                       .backend = config->backend == BACKEND_NFT    ? DIRECTOR_BACKEND_NFT
-                                                  : config->backend == BACKEND_AUTO ? DIRECTOR_BACKEND_AUTO
-                                                                                    : DIRECTOR_BACKEND_IPVS,
+                                       .backend = config->backend,
                                        .masquerade = config->masquerade,
                                        .remove_foreign_services = config->sweep,
                                        .sync = {.id = (uint8_t)config->sync_id},
@@ -601,7 +582,8 @@ static void director_resource_destroy(struct resource *r)
 {
         director_free(as_director_resource(r)->director);
         loop_timer_free(as_director_resource(r)->poll_timer);
-        director_file_poller_free(as_director_resource(r)->poller);
+        if (as_director_resource(r)->poller)
+                worker_abandon(as_director_resource(r)->poller->worker, free_poller);
         plan_free(&as_director_resource(r)->files);
         free(r->config.director);
 }

@@ -35,9 +35,13 @@ static void free_hooks(struct config_hooks *hooks)
         argv_free(hooks->on_down);
 }
 
-static void free_director(struct config_director *d)
+static void free_settings(struct config_resource *r)
 {
-        for (size_t i = 0; d && i < d->pool_count; i++) {
+        struct config_director *d = r->director;
+
+        if (!d)
+                return;
+        for (size_t i = 0; i < d->pool_count; i++) {
                 struct config_pool *p = &d->pool[i];
                 for (size_t k = 0; p->check && k < p->check_count; k++) {
                         for (size_t j = 0; p->check[k].check && j < p->server_count; j++) {
@@ -54,26 +58,19 @@ static void free_director(struct config_director *d)
                 free(p->server);
                 free(p->check);
         }
-        for (size_t i = 0; d && i < d->virtual_count; i++) {
+        for (size_t i = 0; i < d->virtual_count; i++) {
                 argv_free(d->virtual[i].pool);
                 free_hooks(&d->virtual[i].hooks);
         }
-        if (d) {
-                argv_free(d->ldirectord);
-                free(d->pool);
-                free(d->virtual);
-        }
+        argv_free(d->ldirectord);
+        free(d->pool);
+        free(d->virtual);
         free(d);
 }
 
 static void finish(struct config_resource *r)
 {
         r->start_timeout = r->stop_timeout = RESOURCE_KERNEL_TIMEOUT;
-}
-
-static void free_settings(struct config_resource *r)
-{
-        free_director(r->director);
 }
 
 static void print(const struct config *c, const struct config_resource *r, FILE *to)
