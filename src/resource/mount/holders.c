@@ -240,9 +240,10 @@ static bool uses_detached_mount(pid_t pid, dev_t device)
                unix_sockets_any_match(pid, is_on_device, &device);
 }
 
-static void read_process_name(struct holder_process *h)
+static void record_holder(struct holder_process *h, pid_t pid)
 {
-        proc_read_name(h->pid, h->name, sizeof(h->name));
+        h->pid = pid;
+        proc_read_name(pid, h->name, sizeof(h->name));
         text_sanitize(h->name);
 }
 
@@ -253,12 +254,9 @@ static size_t find_processes(dev_t device, bool (*is_holder)(pid_t pid, dev_t de
         size_t count = 0;
 
         cached_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
-        for (pid_t pid; count < HOLDER_PROCESSES_MAX && (pid = proc_next_pid(d));) {
-                if (pid <= 1 || pid == getpid() || !is_holder(pid, device))
-                        continue;
-                ret_list[count].pid = pid;
-                read_process_name(&ret_list[count++]);
-        }
+        for (pid_t pid; count < HOLDER_PROCESSES_MAX && (pid = proc_next_pid(d));)
+                if (pid > 1 && pid != getpid() && is_holder(pid, device))
+                        record_holder(&ret_list[count++], pid);
         return count;
 }
 
@@ -303,8 +301,7 @@ size_t holders_find_in_other_namespaces(dev_t device,
                     is_known_namespace(known, count + 1, cached_namespace))
                         continue;
                 known[count + 1] = cached_namespace;
-                ret_list[count].pid = pid;
-                read_process_name(&ret_list[count++]);
+                record_holder(&ret_list[count++], pid);
         }
         return count;
 }

@@ -34,6 +34,12 @@ const char *layers_dm_uuid(dev_t number, char text[static NAME_MAX])
         return read_dm_attribute(number, "uuid", text);
 }
 
+/* Returns the device's name in /dev/mapper, or "" if it is not a mapped device. */
+static const char *dm_name(dev_t number, char text[static NAME_MAX])
+{
+        return read_dm_attribute(number, "name", text);
+}
+
 /* Returns true if the device-mapper UUID begins with `prefix`, which identifies the subsystem that created
  * the device. */
 static bool has_dm_uuid_prefix(const char *prefix, dev_t device)
@@ -52,16 +58,13 @@ static bool is_haven_luks_mapping(dev_t number)
 {
         char text[NAME_MAX];
 
-        return text_starts_with(layers_dm_name(number, text), LUKS_NAME_PREFIX) &&
+        return text_starts_with(dm_name(number, text), LUKS_NAME_PREFIX) &&
                has_dm_uuid_prefix("CRYPT-", number);
 }
 
-const char *layers_dm_name(dev_t number, char text[static NAME_MAX])
-{
-        return read_dm_attribute(number, "name", text);
-}
-
-dev_t layers_adjacent_device(dev_t of, const char *which, size_t i)
+/* Returns the i-th device directly above (`which` is "holders") or below ("slaves") the device `of`, or 0 if
+ * there are no more. */
+static dev_t adjacent_device(dev_t of, const char *which, size_t i)
 {
         char text[32];
         unsigned high, low;
@@ -83,10 +86,10 @@ dev_t layers_adjacent_device(dev_t of, const char *which, size_t i)
  * so the search descends until it reaches a device that is not a volume. */
 static dev_t find_underlying_disk(dev_t number)
 {
-        dev_t disk = layers_adjacent_device(number, "slaves", 0);
+        dev_t disk = adjacent_device(number, "slaves", 0);
 
         while (layers_is_logical_volume(disk))
-                disk = layers_adjacent_device(disk, "slaves", 0);
+                disk = adjacent_device(disk, "slaves", 0);
         return disk;
 }
 
@@ -97,14 +100,14 @@ void layers_resolve_mount_source(struct mount_params *params)
         dev_t above;
 
         for (size_t i = 0; !is_haven_luks_mapping(params->device_number) &&
-                           (above = layers_adjacent_device(params->device_number, "holders", i));
+                           (above = adjacent_device(params->device_number, "holders", i));
              i++)
                 if (is_haven_luks_mapping(above))
                         params->device_number = above;
         params->source = params->device;
         if (!is_haven_luks_mapping(params->device_number))
                 return;
-        text_format(source, sizeof(source), "/dev/mapper/%s", layers_dm_name(params->device_number, name));
+        text_format(source, sizeof(source), "/dev/mapper/%s", dm_name(params->device_number, name));
         params->source = source;
 }
 
@@ -143,8 +146,8 @@ void layers_close_luks_and_lvm(struct mount_params *params)
         char name[NAME_MAX], message[MOUNT_PROGRAM_OUTPUT_SIZE];
 
         if (is_haven_luks_mapping(params->device_number)) {
-                dev_t under = layers_adjacent_device(params->device_number, "slaves", 0);
-                if (!luks_close(layers_dm_name(params->device_number, name), message))
+                dev_t under = adjacent_device(params->device_number, "slaves", 0);
+                if (!luks_close(dm_name(params->device_number, name), message))
                         agent_fail(AGENT_FAILED,
                                    "cannot close the encrypted device %s (%s), which is still in use: %s",
                                    params->device, params->source, message);
@@ -154,7 +157,7 @@ void layers_close_luks_and_lvm(struct mount_params *params)
         }
         if (layers_is_logical_volume(params->device_number) && config_lvm_prefix_length(params->device)) {
                 dev_t under = find_underlying_disk(params->device_number);
-                if (!logical_volume_deactivate(layers_dm_name(params->device_number, name), message))
+                if (!logical_volume_deactivate(dm_name(params->device_number, name), message))
                         agent_log_event(
                                 "cannot deactivate the logical volume %s, which stays active on this node: %s",
                                 params->device, message);
@@ -165,17 +168,16 @@ void layers_close_luks_and_lvm(struct mount_params *params)
 
 /* --- Devices that others have stacked on the disk --- */
 
-/* Finds the device-mapper devices on top of a disk. They keep the disk busy
- * although it is not mounted. */
+/* Device-mapper devices on top of a disk keep the disk busy although it is not mounted. */
 
 #define CRYPTTAB_PATH "/etc/crypttab"
 
 bool layers_describe_upper_device(dev_t number, char *text, size_t size)
 {
-        dev_t above = number ? layers_adjacent_device(number, "holders", 0) : 0;
+        dev_t above = number ? adjacent_device(number, "holders", 0) : 0;
         char name[NAME_MAX];
 
-        if (!above || !layers_dm_name(above, name)[0])
+        if (!above || !dm_name(above, name)[0])
                 return false;
         if (has_dm_uuid_prefix("CRYPT-", above))
                 text_format(text, size,
@@ -211,9 +213,9 @@ static bool is_in_crypttab(const char *name)
 void layers_close_crypttab_mapping(const struct mount_params *params)
 {
         char name[NAME_MAX], message[MOUNT_PROGRAM_OUTPUT_SIZE];
-        dev_t above = params->device_number ? layers_adjacent_device(params->device_number, "holders", 0) : 0;
+        dev_t above = params->device_number ? adjacent_device(params->device_number, "holders", 0) : 0;
 
-        if (!above || !has_dm_uuid_prefix("CRYPT-", above) || !is_in_crypttab(layers_dm_name(above, name)) ||
+        if (!above || !has_dm_uuid_prefix("CRYPT-", above) || !is_in_crypttab(dm_name(above, name)) ||
             !luks_close(name, message))
                 return;
         agent_log_event(

@@ -48,11 +48,6 @@ bool luks_close(const char *name, char message[static MOUNT_PROGRAM_OUTPUT_SIZE]
 /* Returns the device-mapper UUID of a device, or "" if it is not a mapped device. Device numbers are reused,
  * so only the UUID identifies a volume. */
 const char *layers_dm_uuid(dev_t number, char text[static NAME_MAX]);
-/* Returns the device's name in /dev/mapper, or "" if it is not a mapped device. */
-const char *layers_dm_name(dev_t number, char text[static NAME_MAX]);
-/* Returns the i-th device directly above (`which` is "holders") or below ("slaves") the device `of`, or 0 if
- * there are no more. */
-dev_t layers_adjacent_device(dev_t of, const char *which, size_t i);
 /* Returns true if the device is an LVM volume. */
 bool layers_is_logical_volume(dev_t number);
 /* Checks whether haven has already opened a LUKS mapping on the disk or volume `params->device_number`. If so,

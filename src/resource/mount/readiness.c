@@ -253,8 +253,7 @@ void mount_check_readiness(const struct mount_params *params, bool device_comes_
 
         check_fs_type(params, device_comes_later ? "" : check_device(params, head, test_key));
         int fd = params->lease[0] && !device_comes_later ? read_device_header(params->lease, head) : -1;
-        if (fd != -1)
-                close(fd);
+        cleanup_close(&fd);
         if (!mount_point_comes_later)
                 check_mount_point(params);
 }

@@ -149,9 +149,7 @@ int scsi_change_reservation(int fd, enum scsi_service_action what, uint64_t key,
         return error;
 }
 
-/* --- Paths to a disk --- */
-
-/* Walks sysfs from a block device down to its SCSI paths. */
+/* --- Walking sysfs from a block device down to its SCSI paths --- */
 
 /* Maximum number of stacked devices to follow. A volume on a partition of a multipath device has four
  * levels. */

@@ -310,8 +310,7 @@ void mount_action_start(struct mount_params *params)
         if (params->claim)
                 claim_acquire(params);
         if (volume.name[0] || luks_is_configured(params)) {
-                if (fd != -1)
-                        close(fd);
+                cleanup_close(&fd);
                 layers_open_lvm_and_luks(params, &volume);
                 fd = open_exclusively(params);
         }

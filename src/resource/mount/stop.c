@@ -27,8 +27,6 @@
 
 /* --- Loop devices --- */
 
-/* Finds and detaches the loop devices whose backing file keeps a file system busy. Used by haven-mount. */
-
 #define LOOP_DEVICES_MAX 65
 
 struct loop_device {
@@ -92,42 +90,6 @@ static void add_device_numbers_from_sysfs(struct loop_device *loop, const char *
         globfree(&found);
 }
 
-/* Calls `found` for each loop device whose backing file is on the file system `s->device`. Files on other
- * file systems that are mounted below it do not count. */
-static void loop_device_for_each(const struct mount_subtree *s,
-                                 void (*found)(const struct loop_device *loop, void *user), void *user)
-{
-        glob_t all;
-
-        if (s->count == 0 || glob(SYS_BLOCK_DIR "loop*/loop/backing_file", 0, NULL, &all) != 0)
-                return;
-        for (size_t i = 0; i < all.gl_pathc; i++) {
-                struct loop_device loop = {0};
-                const char *name = all.gl_pathv[i] + strlen(SYS_BLOCK_DIR);
-                text_format(loop.node, sizeof(loop.node), "/dev/%.*s", (int)strcspn(name, "/"), name);
-                read_line(all.gl_pathv[i], loop.backing_file, sizeof(loop.backing_file));
-                /* Skip a loop device whose backing file is outside the mounts in `s`. Querying such a device
-                 * might hang on an unrelated file system. */
-                if (!subtree_has_path(s, loop.backing_file))
-                        continue;
-                loop.fd = open(loop.node, O_RDONLY | O_CLOEXEC);
-                if (has_backing_file_on_device(&loop, s)) {
-                        add_device_numbers_from_sysfs(&loop, "loop*p*/dev");
-                        add_device_numbers_from_sysfs(&loop, "dev");
-                        found(&loop, user);
-                }
-                cleanup_close(&loop.fd);
-        }
-        globfree(&all);
-}
-
-/* Detaches a loop device. If it is still open, the kernel detaches it when its last user closes it. Returns 0
- * or a negative errno. */
-static int loop_device_detach(const struct loop_device *loop)
-{
-        return ioctl(loop->fd, LOOP_CLR_FD, 0) == 0 ? 0 : -errno;
-}
-
 /* --- Unmounting --- */
 
 #define SIGTERM_WAIT_S 5 /* Seconds to wait for processes after SIGTERM. */
@@ -135,6 +97,7 @@ static int loop_device_detach(const struct loop_device *loop)
 #define SIGKILL_WAIT_S          5
 #define LISTED_PROCESSES_MAX    12 /* Maximum number of processes named in a message. */
 #define POLL_INTERVAL_US        100000
+#define POLLS_PER_SECOND        (1000000 / POLL_INTERVAL_US)
 #define LOOP_DEVICE_NESTING_MAX 8 /* Maximum depth of nested loop devices. */
 
 static void read_mount_subtree(const struct mount_params *params, struct mount_subtree *ret)
@@ -178,7 +141,7 @@ static bool unmount_subtree(const struct mount_params *params, char busy[static 
 
 static bool unmount_with_timeout(const struct mount_params *params, int seconds, char busy[static PATH_MAX])
 {
-        for (int i = 0; i < seconds * 1000000 / POLL_INTERVAL_US; i++) {
+        for (int i = 0; i < seconds * POLLS_PER_SECOND; i++) {
                 if (unmount_subtree(params, busy))
                         return true;
                 usleep(POLL_INTERVAL_US);
@@ -231,7 +194,7 @@ static void wait_for_other_groups_to_unmount(const struct mount_params *params, 
         char point[PATH_MAX];
 
         for (int i = 0; find_other_group_mount(params, inner, point); i++) {
-                if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * 1000000 / POLL_INTERVAL_US)
+                if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * POLLS_PER_SECOND)
                         agent_fail(
                                 AGENT_FAILED,
                                 "%s is busy, because %s depends on it and belongs to another group; stop that group first",
@@ -371,16 +334,15 @@ static void unmount_other_namespaces(const struct mount_params *params)
 static void ensure_disk_unused(const struct mount_params *params)
 {
         for (int i = 0; !mount_is_disk_unused(params); i++) {
-                if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * 1000000 / POLL_INTERVAL_US) {
+                if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * POLLS_PER_SECOND)
                         fail_busy(params, params->device);
-                } else if (
-                        i % 10 ==
-                        2) { /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to release the device. */
+                /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to
+ * release the device. */
+                if (i % 10 == 2) {
                         unmount_other_namespaces(params);
                         if (i > 10)
                                 signal_processes_using_mount(
-                                        params,
-                                        i < SIGTERM_WAIT_S * 1000000 / POLL_INTERVAL_US ? SIGTERM : SIGKILL);
+                                        params, i < SIGTERM_WAIT_S * POLLS_PER_SECOND ? SIGTERM : SIGKILL);
                 }
                 usleep(POLL_INTERVAL_US);
         }
@@ -393,52 +355,63 @@ static void terminate_and_wait(const struct mount_params *params,
                                int delay)
 {
         static struct holder_process list[HOLDER_PROCESSES_MAX];
-        const int second = 1000000 / POLL_INTERVAL_US;
         size_t count;
 
-        for (int i = -delay * second; i < (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * second &&
-                                      (count = find(params->device_number, list)) > 0;
+        for (int i = -delay * POLLS_PER_SECOND; i < (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * POLLS_PER_SECOND &&
+                                                (count = find(params->device_number, list)) > 0;
              i++) {
-                if (i == 0 || i == SIGTERM_WAIT_S * second)
+                if (i == 0 || i == SIGTERM_WAIT_S * POLLS_PER_SECOND)
                         signal_listed_processes(params, list, count, i == 0 ? SIGTERM : SIGKILL);
                 usleep(POLL_INTERVAL_US);
         }
 }
 
-struct loop_nesting {
-        const struct mount_params *params;
-        int depth; /* Nesting level of loop devices; 0 for the resource's own device. */
-};
-
+/* `depth` is the nesting level of loop devices, and 0 for the resource's own device. */
 static void force_unmount(const struct mount_params *params, int depth);
 
-static void release_loop_device(const struct loop_device *loop, void *user)
+static void release_loop_device(const struct mount_params *params, const struct loop_device *loop, int depth)
 {
-        const struct loop_nesting *outer = user;
-        struct mount_params inner = *outer->params;
+        struct mount_params inner = *params;
 
         agent_log_event("detaching the loop device %s, which is backed by %s", loop->node,
                         loop->backing_file);
         inner.device = inner.source = inner.directory = loop->node;
         for (size_t i = 0; i < loop->count; i++) {
                 inner.device_number = loop->device[i];
-                force_unmount(&inner, outer->depth + 1);
+                force_unmount(&inner, depth + 1);
         }
-        int error = loop_device_detach(loop);
-        if (error)
+        /* If the device is still open, the kernel detaches it when its last user closes it. */
+        if (ioctl(loop->fd, LOOP_CLR_FD, 0) != 0)
                 agent_fail(AGENT_FAILED, "cannot detach the loop device %s, which is backed by %s: %s",
-                           loop->node, loop->backing_file, strerror(-error));
+                           loop->node, loop->backing_file, strerror(errno));
 }
 
-static void release_loop_devices(const struct mount_params *params, int depth)
+/* Releases each loop device whose backing file is on the file system `s->device`. Files on other file systems
+ * that are mounted below it do not count. */
+static void release_loop_devices(const struct mount_params *params, const struct mount_subtree *s, int depth)
 {
-        struct mount_subtree s;
+        glob_t all;
 
-        if (depth == LOOP_DEVICE_NESTING_MAX)
+        if (s->count == 0 || glob(SYS_BLOCK_DIR "loop*/loop/backing_file", 0, NULL, &all) != 0)
                 return;
-        read_mount_subtree(params, &s);
-        loop_device_for_each(&s, release_loop_device, &(struct loop_nesting){params, depth});
-        subtree_free(&s);
+        for (size_t i = 0; i < all.gl_pathc; i++) {
+                struct loop_device loop = {0};
+                const char *name = all.gl_pathv[i] + strlen(SYS_BLOCK_DIR);
+                text_format(loop.node, sizeof(loop.node), "/dev/%.*s", (int)strcspn(name, "/"), name);
+                read_line(all.gl_pathv[i], loop.backing_file, sizeof(loop.backing_file));
+                /* Skip a loop device whose backing file is outside the mounts in `s`. Querying such a device
+                 * might hang on an unrelated file system. */
+                if (!subtree_has_path(s, loop.backing_file))
+                        continue;
+                loop.fd = open(loop.node, O_RDONLY | O_CLOEXEC);
+                if (has_backing_file_on_device(&loop, s)) {
+                        add_device_numbers_from_sysfs(&loop, "loop*p*/dev");
+                        add_device_numbers_from_sysfs(&loop, "dev");
+                        release_loop_device(params, &loop, depth);
+                }
+                cleanup_close(&loop.fd);
+        }
+        globfree(&all);
 }
 
 static void force_unmount(const struct mount_params *params, int depth)
@@ -453,7 +426,12 @@ static void force_unmount(const struct mount_params *params, int depth)
                 terminate_and_wait(params, holders_find, 0);
         if (!unmount_subtree(params, busy)) {
                 signal_processes_using_mount(params, SIGTERM);
-                release_loop_devices(params, depth);
+                if (depth < LOOP_DEVICE_NESTING_MAX) {
+                        struct mount_subtree s;
+                        read_mount_subtree(params, &s);
+                        release_loop_devices(params, &s, depth);
+                        subtree_free(&s);
+                }
                 if (!unmount_with_timeout(params, SIGTERM_WAIT_S, busy)) {
                         signal_processes_using_mount(params, SIGKILL);
                         if (!unmount_with_timeout(params, SIGKILL_WAIT_S, busy))

@@ -46,13 +46,9 @@ bool subtree_has_path(const struct mount_subtree *s, const char *path)
 
 int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret)
 {
-        char path[64];
+        const char *path = pid == getpid() ? "/proc/self/mountinfo" : PATH_FORMAT("/proc/%d/mountinfo", pid);
 
         *ret = (struct mount_subtree){.device = device};
-        if (pid == getpid())
-                text_copy(path, sizeof(path), "/proc/self/mountinfo");
-        else
-                text_format(path, sizeof(path), "/proc/%d/mountinfo", pid);
         int error = mount_table_read(path, &ret->table);
         if (error)
                 return error;

@@ -124,8 +124,6 @@ bool nfs_check_state_directory(const struct nfs_server *s, char *why, size_t siz
 
 /* --- The configuration of ganesha --- */
 
-/* Generates the configuration file of nfs-ganesha. */
-
 #define EXPORTS_MAX 512
 /* Seconds by which the grace period for reclaiming locks exceeds the NFS lease time. The extra time is needed
  * because the grace period begins when the server starts, but clients can connect only after the virtual IP

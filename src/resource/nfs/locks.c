@@ -201,10 +201,9 @@ static uint32_t next_sm_notify_state_number(const struct nfs_server *s)
 {
         const char *path = PATH_FORMAT("%s/" STATE_NUMBER_FILE, s->state_directory);
         char text[16];
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
         uint32_t by_clock = (uint32_t)time(NULL) * 2 & INT32_MAX;
 
-        text[n > 0 ? n : 0] = '\0';
+        (void)file_read_text(path, text, sizeof(text));
         uint32_t state = ((uint32_t)strtoul(text, NULL, 10) + 2) & INT32_MAX;
         state = (state > by_clock ? state : by_clock) | 1;
         (void)file_replace(path, text, text_format(text, sizeof(text), "%u\n", state), 0600);

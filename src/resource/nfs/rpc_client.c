@@ -32,17 +32,6 @@ const char *nfs_health_check_address(const struct nfs_server *s)
         return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
 }
 
-/* Connects to the server. The source address is also nfs_health_check_address(), because the exports admit
- * that address. */
-static int connect_to_server(const struct nfs_server *s, int ms)
-{
-        struct ip ip = {.family = AF_INET};
-
-        (void)ip_parse(nfs_health_check_address(s), &ip);
-        int fd = socket_connect_tcp(&ip, &ip, (uint16_t)s->port, span_ms(ms));
-        return fd < 0 ? -1 : fd;
-}
-
 static void put_zeros(struct writer *w, size_t count)
 {
         while (count-- > 0)
@@ -112,9 +101,12 @@ static bool send_and_receive(const struct nfs_server *s, int ms, uint8_t *call, 
         static uint8_t reply[RPC_REPLY_BYTES_MAX];
         size_t length = (size_t)(w->at - call);
         uint32_t mark = htonl(LAST_FRAGMENT | (uint32_t)(length - sizeof(mark)));
-        auto_close int fd = w->failed ? -1 : connect_to_server(s, ms);
+        struct ip ip = {.family = AF_INET};
 
-        if (fd == -1)
+        /* The source address is also nfs_health_check_address(), because the exports admit that address. */
+        (void)ip_parse(nfs_health_check_address(s), &ip);
+        auto_close int fd = w->failed ? -1 : socket_connect_tcp(&ip, &ip, (uint16_t)s->port, span_ms(ms));
+        if (fd < 0)
                 return false;
         memcpy(call, &mark, sizeof(mark));
         bool replied = send(fd, call, length, MSG_NOSIGNAL) == (ssize_t)length &&

@@ -29,8 +29,6 @@ struct read_context {
         bool track_pages;
         struct sqlitedb state; /* the file's state when the read began; holds no open descriptor */
         int error;             /* error from the attempt to take a snapshot, or 0 */
-        struct item *item;
-        int64_t *ctime;
 };
 
 static struct snapshot_source make_snapshot_source(const struct sqlitedb *state)
@@ -84,7 +82,7 @@ static int read_file_state_by_name(int dir_fd, const char *name, struct sqlitedb
 static enum content_result fill_item_from_snapshot(struct read_context *r, const struct snapshot *s,
                                                    const struct sqlitedb *state)
 {
-        struct item *i = r->item;
+        struct item *i = r->target->item;
 
         i->type = ITEM_FILE;
         i->mode = state->file.st_mode & 07777;
@@ -93,7 +91,7 @@ static enum content_result fill_item_from_snapshot(struct read_context *r, const
         i->mtime = sqlitedb_mtime(state);
         i->size = s->size;
         memcpy(i->hash, s->hash, MIRROR_HASH_SIZE);
-        *r->ctime = 0;
+        r->target->ctime = 0;
         return CONTENT_OK;
 }
 
@@ -130,7 +128,7 @@ static int copy_and_hash(struct scan *l, const struct snapshot_job *job, struct 
         return error || job->pages ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
 }
 
-/* Takes a snapshot and describes it in `r->item`. To limit the load, scans then skip the file for a cooldown
+/* Takes a snapshot and describes it in the target's item. To limit the load, scans then skip the file for a cooldown
  * that is proportional to the duration of the copy. */
 static bool take_snapshot(struct read_context *r)
 {
@@ -202,8 +200,8 @@ static void record_direct_read(struct read_context *r, bool borrow)
                         (void)find_or_add_snapshot_entry(r);
                 return;
         }
-        s->size = r->item->size;
-        memcpy(s->hash, r->item->hash, MIRROR_HASH_SIZE);
+        s->size = r->target->item->size;
+        memcpy(s->hash, r->target->item->hash, MIRROR_HASH_SIZE);
         publish_snapshot(r, f, s, &r->state);
 }
 
@@ -372,11 +370,8 @@ bool snapshot_handle_sqlite_sidecar(struct scan *l, int dir_fd, const char *dir,
 
 enum content_result snapshot_read_file_or_copy(struct scan *l, struct scan_target *t)
 {
-        struct read_context r = {.scan = l,
-                                 .target = t,
-                                 .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd),
-                                 .item = t->item,
-                                 .ctime = &t->ctime};
+        struct read_context r = {
+                .scan = l, .target = t, .is_sqlite = sqlitedb_is_database(t->dir_fd, t->name, t->fd)};
         char database[ITEM_NAME_SIZE];
         struct stat st;
 

@@ -3,6 +3,7 @@
 #include "resource/mirror/snapshot/snapshot.h"
 
 #include "base/text.h"
+#include "resource/mirror/lock.h"
 #include "resource/mirror/mirror.h"
 
 #include <errno.h>
@@ -113,10 +114,9 @@ struct snapshot_file *snapshots_add(struct snapshot_table *s, const char *path)
         if (!f)
                 return NULL;
         memcpy(f->path, path, size);
-        pthread_mutex_lock(&s->lock);
+        LOCK_SCOPE(&s->lock);
         *at = f;
         s->count++;
-        pthread_mutex_unlock(&s->lock);
         return f;
 }
 
@@ -186,9 +186,8 @@ int64_t snapshots_fetch_failure_age(struct snapshot_table *s, const char *path)
 {
         uint32_t id = nonzero_path_hash(path);
 
-        pthread_mutex_lock(&s->lock);
+        LOCK_SCOPE(&s->lock);
         struct fetch_failure missed = s->fetch_failures[id % FETCH_FAILURE_SLOTS];
-        pthread_mutex_unlock(&s->lock);
         return missed.id == id ? mirror_now_ms() - missed.at_ms : INT64_MAX;
 }
 
@@ -196,19 +195,17 @@ void snapshots_clear_fetch_failure(struct snapshot_table *s, const char *path)
 {
         uint32_t id = nonzero_path_hash(path);
 
-        pthread_mutex_lock(&s->lock);
+        LOCK_SCOPE(&s->lock);
         if (s->fetch_failures[id % FETCH_FAILURE_SLOTS].id == id)
                 s->fetch_failures[id % FETCH_FAILURE_SLOTS].id = 0;
-        pthread_mutex_unlock(&s->lock);
 }
 
 int64_t snapshots_take_max_latency(struct snapshot_table *s, char ret_path[static ITEM_PATH_SIZE])
 {
-        pthread_mutex_lock(&s->lock);
+        LOCK_SCOPE(&s->lock);
         int64_t ms = s->slowest_ms;
         text_copy(ret_path, ITEM_PATH_SIZE, s->slowest_path);
         s->slowest_ms = 0;
-        pthread_mutex_unlock(&s->lock);
         return ms;
 }
 
@@ -218,7 +215,7 @@ static void record_latency(struct snapshot_table *s, const struct snapshot_pin *
 {
         int64_t took = mirror_now_ms() - pin->snapshot->since_ms;
 
-        pthread_mutex_lock(&s->lock);
+        LOCK_SCOPE(&s->lock);
         /* Count the delay as lag only if the file has a newer snapshot by now. Otherwise the replica has the
          * latest content, however late it fetched the file. */
         const struct snapshot_file *f = snapshots_find(s, pin->path);
@@ -226,7 +223,6 @@ static void record_latency(struct snapshot_table *s, const struct snapshot_pin *
                 s->slowest_ms = took;
                 text_copy(s->slowest_path, sizeof(s->slowest_path), pin->path);
         }
-        pthread_mutex_unlock(&s->lock);
 }
 
 void snapshot_reader_end_batch(struct snapshot_reader *r, bool complete)
@@ -255,7 +251,7 @@ static struct snapshot_pin *pin_current_snapshot(struct snapshot_reader *r, cons
         struct snapshot_pin *pin = NULL, **bucket = &r->pin[nonzero_path_hash(path) % SNAPSHOT_BUCKETS];
         size_t size = strlen(path) + 1;
 
-        pthread_mutex_lock(&s->lock);
+        LOCK_SCOPE(&s->lock);
         const struct snapshot_file *f = snapshots_find(s, path);
         *ret_stuck = f && f->read_failed;
         if (f && f->current && (!hash || memcmp(hash, f->current->hash, MIRROR_HASH_SIZE) == 0))
@@ -267,7 +263,6 @@ static struct snapshot_pin *pin_current_snapshot(struct snapshot_reader *r, cons
                 pin->next = *bucket;
                 *bucket = pin;
         }
-        pthread_mutex_unlock(&s->lock);
         return pin;
 }
 

@@ -291,9 +291,8 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
         struct stat st, log;
 
         int got = read_at(fd, header, sizeof(file_magic), 0);
-        if (got != 1)
-                return got < 0 &&
-                       got != -EISDIR; /* An unreadable file might be a database, so its log must be looked for. */
+        if (got != 1) /* An unreadable file might be a database, so its log must be looked for. */
+                return got < 0 && got != -EISDIR;
         if (memcmp(header, file_magic, sizeof(file_magic)) == 0)
                 return true;
         /* An encrypted database, or one in its first transaction, has no header, so recognize it by its

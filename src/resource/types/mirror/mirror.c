@@ -489,40 +489,6 @@ static void stop_helper(struct mirror_resource *m)
         m->has_status = false;
 }
 
-static void start_helper(void *user);
-
-/* This runs in every iteration of the event loop, where the bytes are nearly always equal. Otherwise the
- * serialized forms decide, because padding can differ. */
-static bool is_same_settings(const struct mirror_settings *a, const struct mirror_settings *b)
-{
-        char x[MIRROR_SETTINGS_JSON_MAX], y[MIRROR_SETTINGS_JSON_MAX];
-
-        /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison) */
-        if (memcmp(a, b, sizeof(*a)) == 0)
-                return true;
-        size_t n = mirror_settings_encode(a, x, sizeof(x)), m = mirror_settings_encode(b, y, sizeof(y));
-        bool same = n == m && memcmp(x, y, n) == 0;
-
-        explicit_bzero(x, sizeof(x)); /* The settings contain the mirror's secret key. */
-        explicit_bzero(y, sizeof(y));
-        return same;
-}
-
-/* Restarts haven-mirror if its settings have changed, such as the port, an address, an option or the cluster
- * key. */
-static void update_helper_settings(struct mirror_resource *m)
-{
-        struct mirror_settings now;
-
-        build_helper_settings(m, &now);
-        bool same = is_same_settings(&now, &m->settings);
-        explicit_bzero(&now, sizeof(now));
-        if (same || !m->helper.running)
-                return;
-        stop_helper(m);
-        start_helper(m);
-}
-
 static int spawn_helper(struct mirror_resource *m)
 {
         static char text[MIRROR_IPC_MESSAGE_MAX];
@@ -560,6 +526,38 @@ static void start_helper(void *user)
         if (m->r.state == RESOURCE_STARTING)
                 resource_report(&m->r, RESOURCE_EV_START_REFUSED, "%s", m->text);
         supervised_restart_later(&m->helper);
+}
+
+/* This runs in every iteration of the event loop, where the bytes are nearly always equal. Otherwise the
+ * serialized forms decide, because padding can differ. */
+static bool is_same_settings(const struct mirror_settings *a, const struct mirror_settings *b)
+{
+        char x[MIRROR_SETTINGS_JSON_MAX], y[MIRROR_SETTINGS_JSON_MAX];
+
+        /* NOLINTNEXTLINE(bugprone-suspicious-memory-comparison) */
+        if (memcmp(a, b, sizeof(*a)) == 0)
+                return true;
+        size_t n = mirror_settings_encode(a, x, sizeof(x)), m = mirror_settings_encode(b, y, sizeof(y));
+        bool same = n == m && memcmp(x, y, n) == 0;
+
+        explicit_bzero(x, sizeof(x)); /* The settings contain the mirror's secret key. */
+        explicit_bzero(y, sizeof(y));
+        return same;
+}
+
+/* Restarts haven-mirror if its settings have changed, such as the port, an address, an option or the cluster
+ * key. */
+static void update_helper_settings(struct mirror_resource *m)
+{
+        struct mirror_settings now;
+
+        build_helper_settings(m, &now);
+        bool same = is_same_settings(&now, &m->settings);
+        explicit_bzero(&now, sizeof(now));
+        if (same || !m->helper.running)
+                return;
+        stop_helper(m);
+        start_helper(m);
 }
 
 /* --- Resource operations --- */
@@ -600,8 +598,7 @@ static void mirror_resource_start(struct resource *r)
 {
         as_mirror_resource(r)->enabled = true;
         as_mirror_resource(r)->stop = (struct mirror_stop_state){0};
-        if (!as_mirror_resource(r)->helper.running)
-                start_helper(as_mirror_resource(r));
+        start_helper(as_mirror_resource(r));
         approve_or_refuse_promotion(as_mirror_resource(r));
         send_desired_state(as_mirror_resource(r));
 }
@@ -669,17 +666,15 @@ static int mirror_resource_reconfigure(struct resource *r, const struct config_r
 {
         r->config.mirror.loss = config->mirror.loss;
         r->config.mirror.start_wait = config->mirror.start_wait;
-        /* mirror_resource_set_owner() sends the new rate to haven-mirror. */
+        /* mirror_resource_set_owner() sends the new rate to haven-mirror, and restarts haven-mirror if the port, the
+ * options or the receivers have changed. */
         r->config.mirror.rate = config->mirror.rate;
-        r->config.mirror.port =
-                config->mirror
-                        .port; /* mirror_resource_set_owner() restarts haven-mirror if the port or options differ. */
+        r->config.mirror.port = config->mirror.port;
         mirror_options_from_config(&config->mirror.options, &as_mirror_resource(r)->options);
         char **receivers = resource_strv_copy(config->mirror.receivers);
         if (!receivers)
                 return -ENOMEM;
         argv_free(r->config.mirror.receivers);
-        /* mirror_resource_set_owner() restarts haven-mirror if the list of receivers has changed. */
         r->config.mirror.receivers = receivers;
         return 0;
 }

@@ -291,8 +291,8 @@ static void on_query_readable(void *user, int events)
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n <= 0 || query->is_waiting) {
-                close_query(
-                        query); /* The calling tool has disconnected or is no longer waiting for the reply. */
+                /* The calling tool has disconnected or is no longer waiting for the reply. */
+                close_query(query);
                 return;
         }
         query->text[n] = '\0';

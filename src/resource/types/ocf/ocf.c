@@ -576,10 +576,8 @@ static void stop_after_executable_check(void *user, int error)
                         "cannot run its agent %s: %s; reinstall the agent, because only the agent can stop the resource",
                         o->path, strerror(-error));
                 program_report_stop_failed(p, text);
-        } else if (
-                seen ||
-                is_filesystem(
-                        p)) { /* Always stop a file system, because its device can be busy even without a visible mount. */
+        } else if (seen || is_filesystem(p)) {
+                /* Always stop a file system, because its device can be busy even without a visible mount. */
                 program_run_stop(p);
         } else {
                 program_probe_during_stop(p);
@@ -753,24 +751,22 @@ static const struct program_ops ocf_program_ops = {
 
 static int ocf_resource_init(struct resource *r)
 {
-        int error = program_init(&as_ocf_resource(r)->p, &ocf_program_ops);
+        struct ocf_resource *o = as_ocf_resource(r);
+        int error = program_init(&o->p, &ocf_program_ops);
         const char *program = builtin_agents[r->config.kind].program;
 
-        as_ocf_resource(r)->probe =
-                (struct ocf_probe){.program = &as_ocf_resource(r)->p, .agent = as_ocf_resource(r)->path};
+        o->probe = (struct ocf_probe){.program = &o->p, .agent = o->path};
         if (!program)
-                agent_path(config_as_ocf(&r->config)->agent, as_ocf_resource(r)->path);
-        else if (!program_find_helper(&r->context->setup, program, as_ocf_resource(r)->path))
-                as_ocf_resource(r)->path[0] = '\0';
-        if (!error && program &&
-            !(as_ocf_resource(r)->storage =
-                      storage_health_new(&as_ocf_resource(r)->p, as_ocf_resource(r)->path)))
+                agent_path(config_as_ocf(&r->config)->agent, o->path);
+        else if (!program_find_helper(&r->context->setup, program, o->path))
+                o->path[0] = '\0';
+        if (!error && program && !(o->storage = storage_health_new(&o->p, o->path)))
                 error = -ENOMEM;
-        if (!error && is_filesystem(&as_ocf_resource(r)->p))
-                as_ocf_resource(r)->mount_monitor = mount_monitor_new(r);
+        if (!error && is_filesystem(&o->p))
+                o->mount_monitor = mount_monitor_new(r);
         return error ? error
                      : ocf_metadata_new(&r->context->setup, config_as_ocf(&r->config)->agent,
-                                        on_metadata_ready, r, &as_ocf_resource(r)->metadata);
+                                        on_metadata_ready, r, &o->metadata);
 }
 
 static void ocf_resource_report_problems(struct resource *r, const struct problem_sink *to)

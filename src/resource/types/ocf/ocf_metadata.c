@@ -189,27 +189,19 @@ span ocf_metadata_monitor_interval(const struct ocf_metadata *metadata, bool pro
                                                               : metadata->interval;
 }
 
-/* Returns true if the action reload-agent can apply a change of `parameter`, which has the form
- * NAME=VALUE. */
-static bool ocf_metadata_can_reload_parameter(const struct ocf_metadata *metadata, const char *parameter)
-{
-        char name[256];
-
-        text_format(name, sizeof(name), "%.*s", (int)strcspn(parameter, "="), parameter);
-        return metadata->reloadable && text_list_contains(metadata->reloadable, name);
-}
-
 /* --- Reloadable parameters --- */
-
-/* Decides whether changed parameters of an OCF resource are reloadable, and keeps them until they are applied. */
 
 /* Returns true if each NAME=VALUE entry of `a` either appears unchanged in `b`, or can be changed by the
  * agent's action reload-agent. */
 static bool are_changes_reloadable(const struct ocf_metadata *metadata, char *const *a, char *const *b)
 {
-        for (; a && *a; a++)
-                if (!text_is_listed(*a, b) && !ocf_metadata_can_reload_parameter(metadata, *a))
+        char name[256];
+
+        for (; a && *a; a++) {
+                text_format(name, sizeof(name), "%.*s", (int)strcspn(*a, "="), *a);
+                if (!text_is_listed(*a, b) && !text_list_contains(metadata->reloadable, name))
                         return false;
+        }
         return true;
 }
 

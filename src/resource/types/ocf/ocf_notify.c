@@ -164,15 +164,14 @@ static void add_operation_variables(struct variable_list *l, const struct resour
         static const char *const verbs[] = {"start", "stop", "promote", "demote"};
 
         for (size_t i = 0; i < ARRAY_SIZE(verbs); i++) {
-                bool is = notification &&
-                          (strcmp(notification->action, verbs[i]) == 0 ||
-                           (notification->recovers && strcmp(notification->action, verbs[i ^ 1]) == 0));
+                bool is = strcmp(notification->action, verbs[i]) == 0 ||
+                          (notification->recovers && strcmp(notification->action, verbs[i ^ 1]) == 0);
                 variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_%s_uname=%s", verbs[i],
                                   is ? r->context->setup.config->node[notification->node].name : " ");
                 variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_%s_resource=%s", verbs[i],
                                   is ? r->config.name : " ");
         }
-        if (!notification || !notification->type[0])
+        if (!notification->type[0])
                 return;
         variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_type=%s", notification->type);
         variable_list_add(l, "OCF_RESKEY_CRM_meta_notify_operation=%s", notification->action);
@@ -187,8 +186,7 @@ char **ocf_notify_build_environment(const struct resource *r, const struct ocf_n
         struct variable_list l = {0};
 
         format_instance_roles(r, 0, now);
-        const char *before =
-                notification && notification->previous_roles[0] ? notification->previous_roles : now;
+        const char *before = notification->previous_roles[0] ? notification->previous_roles : now;
         for (size_t i = 0; i < ARRAY_SIZE(ones); i++)
                 variable_list_add(&l, "OCF_RESKEY_CRM_meta_%s=1", ones[i]);
         variable_list_add(&l, "OCF_RESKEY_CRM_meta_clone=0");

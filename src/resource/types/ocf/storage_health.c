@@ -35,10 +35,8 @@ struct storage_health {
         struct program_resource *p;
         const char *helper;
         struct prerequisites *prerequisites;
-        struct readiness_check
-                /* The state of the periodic check whether this standby node could start the resource (the
-                 * helper's action "ready"). */
-                standby;
+        /* The periodic check whether this standby node could start the resource (the helper's action "ready"). */
+        struct readiness_check standby;
         struct action *probe;
         size_t count;
         /* The problems that the last health check reported. */
