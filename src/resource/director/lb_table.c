@@ -3,7 +3,6 @@
 
 #include "base/array.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdio.h>

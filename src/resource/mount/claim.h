@@ -10,7 +10,6 @@
  * reboot. The term increases only with a leader election, so 20 bits are enough. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,7 +5,6 @@
  * and it always requests persistence across power loss (APTPL), which some disks refuse. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

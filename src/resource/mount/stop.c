@@ -336,8 +336,8 @@ static void ensure_disk_unused(const struct mount_params *params)
         for (int i = 0; !mount_is_disk_unused(params); i++) {
                 if (i == (SIGTERM_WAIT_S + SIGKILL_WAIT_S) * POLLS_PER_SECOND)
                         fail_busy(params, params->device);
-                /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to
- * release the device. */
+                /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment
+                 * to release the device. */
                 if (i % 10 == 2) {
                         unmount_other_namespaces(params);
                         if (i > 10)

@@ -9,7 +9,6 @@
 
 #include <errno.h>
 #include <glob.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/statvfs.h>

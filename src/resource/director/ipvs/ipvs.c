@@ -7,7 +7,6 @@
 #include <linux/genetlink.h>
 #include <linux/ip_vs.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define REPLY_SIZE   32768 /* libmnl's recommended size for dumps; reduces system calls */

@@ -3,7 +3,6 @@
 #include "resource/director/ldirectord/parser_internal.h"
 
 #include "base/array.h"
-#include "base/parse.h"
 #include "base/text.h"
 
 #include <ctype.h>

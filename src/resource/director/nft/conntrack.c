@@ -11,7 +11,6 @@
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 /* One direction of a connection (a conntrack tuple). */
 struct conntrack_tuple {

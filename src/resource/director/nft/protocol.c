@@ -67,10 +67,10 @@ int nft_protocol_read_table(FILE *from, struct lb_table *ret_table)
         *ret_table = (struct lb_table){0};
         while (!error && !whole && fgets(line, sizeof(line), from)) {
                 whole = strcmp(line, NFT_PROTOCOL_END_MARKER "\n") == 0;
-                if (!whole)
-                        error = text_starts_with(line, "server ")
-                                        ? parse_server_line(line, service)
-                                        : parse_service_line(line, ret_table, &service);
+                if (whole)
+                        break;
+                error = text_starts_with(line, "server ") ? parse_server_line(line, service)
+                                                          : parse_service_line(line, ret_table, &service);
         }
         if (!error && (!whole || !lb_table_sort(ret_table, NULL)))
                 error = -EBADMSG;

@@ -6,7 +6,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define CHUNK_SIZE_MIN     (16U << 10)
 #define CHUNK_SIZE_AVERAGE (64U << 10)

@@ -7,7 +7,6 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
-#include <stddef.h>
 
 #define CHUNK_SIZE_MAX (256U << 10) /* maximum chunk size in bytes; the average is 64 KiB */
 

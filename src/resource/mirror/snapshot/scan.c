@@ -13,7 +13,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 /* a file that has not changed for this long is sent without a snapshot again */
 #define SNAPSHOT_IDLE_EXPIRY_MS 10000
@@ -128,8 +127,8 @@ static int copy_and_hash(struct scan *l, const struct snapshot_job *job, struct 
         return error || job->pages ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
 }
 
-/* Takes a snapshot and describes it in the target's item. To limit the load, scans then skip the file for a cooldown
- * that is proportional to the duration of the copy. */
+/* Takes a snapshot and describes it in the target's item. To limit the load, scans then skip the file for a
+ * cooldown that is proportional to the duration of the copy. */
 static bool take_snapshot(struct read_context *r)
 {
         struct scan *l = r->scan;

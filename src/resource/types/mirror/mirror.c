@@ -666,8 +666,8 @@ static int mirror_resource_reconfigure(struct resource *r, const struct config_r
 {
         r->config.mirror.loss = config->mirror.loss;
         r->config.mirror.start_wait = config->mirror.start_wait;
-        /* mirror_resource_set_owner() sends the new rate to haven-mirror, and restarts haven-mirror if the port, the
- * options or the receivers have changed. */
+        /* mirror_resource_set_owner() sends the new rate to haven-mirror, and restarts haven-mirror if the
+         * port, the options or the receivers have changed. */
         r->config.mirror.rate = config->mirror.rate;
         r->config.mirror.port = config->mirror.port;
         mirror_options_from_config(&config->mirror.options, &as_mirror_resource(r)->options);

@@ -3,7 +3,6 @@
 #include "resource/types/ocf/crm_tools.h"
 
 #include "base/cleanup.h"
-#include "base/log.h"
 #include "base/net/socket.h"
 #include "base/path.h"
 #include "base/text.h"
@@ -11,6 +10,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

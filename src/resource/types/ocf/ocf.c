@@ -28,7 +28,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
-#include <sys/wait.h>
 
 #define RELOAD_ACTION      "reload-agent"
 #define FSCK_POLL_INTERVAL span_s(2) /* The interval at which the progress of fsck is read. */

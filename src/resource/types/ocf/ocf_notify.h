@@ -47,6 +47,6 @@ bool ocf_notify_find_pending(const struct resource *r, struct ocf_notification *
 void ocf_notify_acknowledge(const struct resource *r, const struct ocf_notification *n);
 
 /* Returns the OCF_RESKEY_CRM_meta_* environment variables for a call of a promotable agent: the roles of all
- * instances and the operation in `notification`. Returns NULL if memory runs out. The caller
- * frees the result with argv_free(). */
+ * instances and the operation in `notification`. Returns NULL if memory runs out. The caller frees the
+ * result with argv_free(). */
 char **ocf_notify_build_environment(const struct resource *r, const struct ocf_notification *notification);

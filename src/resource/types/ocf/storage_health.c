@@ -35,7 +35,7 @@ struct storage_health {
         struct program_resource *p;
         const char *helper;
         struct prerequisites *prerequisites;
-        /* The periodic check whether this standby node could start the resource (the helper's action "ready"). */
+        /* The periodic check whether this standby could start the resource (the helper's action "ready"). */
         struct readiness_check standby;
         struct action *probe;
         size_t count;
