@@ -8,6 +8,7 @@
 #include "cluster/append.h"
 #include "cluster/timing/restart_cost.h"
 #include "config/resource/freeze.h"
+#include "daemon/core/problems/problems.h"
 
 #define CHECK_INTERVAL span_s(1)
 
@@ -134,15 +135,12 @@ void core_freezing_explain(const struct core *core, int group, char *text, size_
 static void warn_if_group_unfreezable(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
-        char object[PROBLEM_OBJECT_SIZE], why[PROBLEM_TEXT_SIZE];
-        struct problem_sink about = *to;
+        char why[PROBLEM_TEXT_SIZE];
 
         if (!config_relies_on_freezing(g) || !core_group_has_node(g, core->self) ||
             !find_local_freeze_obstacle(core, group, why, sizeof(why)))
                 return;
-        text_format(object, sizeof(object), "group %s", g->name);
-        about.group = g->name;
-        about.object = object;
+        struct problem_sink about = SINK_FOR(to, "group", g->name);
         problem_raise(&about, &problem_freeze_unavailable, "%s cannot be frozen: %s", g->name, why);
 }
 

@@ -8,6 +8,7 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/group/health.h"
+#include "daemon/core/problems/problems.h"
 
 #include <inttypes.h>
 #include <netinet/ether.h>
@@ -207,12 +208,9 @@ static bool find_obstacle(struct core *core, int group, const struct config_reso
 static void raise_group_problem(struct core *core, int group, struct problem_sink to)
 {
         const struct config_group *g = &core->config->group[group];
-        char object[PROBLEM_OBJECT_SIZE], text[PROBLEM_TEXT_SIZE];
+        char text[PROBLEM_TEXT_SIZE];
         size_t n = 0;
 
-        text_format(object, sizeof(object), "group %s", g->name);
-        to.group = g->name;
-        to.object = object;
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
                 struct address *a =
                         r->kind == RESOURCE_ADDRESS ? engine_get_address(core->engine, group, n++) : NULL;
@@ -230,6 +228,6 @@ void core_keep_raise_problems(struct core *core, const struct problem_sink *to)
         for (int i = 0; i < (int)core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 if (g->policy.keep_connections.us && core_group_has_node(g, core->self))
-                        raise_group_problem(core, i, *to);
+                        raise_group_problem(core, i, SINK_FOR(to, "group", g->name));
         }
 }

@@ -304,15 +304,11 @@ static void raise_group_maintenance_warning(const struct core *core, int group, 
         const struct config_group *g = &core->config->group[group];
         struct suspension s = get_group_suspension(core, group);
         struct maintenance own = get_group_maintenance(core, group);
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
 
         if (!own.on && (s.cause != SUSPENSION_GROUP || s.index != group))
                 return;
+        struct problem_sink about = SINK_FOR(to, "group", g->name);
         about.node = "";
-        about.group = g->name;
-        about.object = object;
-        text_format(object, sizeof(object), "group %s", g->name);
         struct problem *p;
         if (own.resource)
                 p = problem_raise(&about, &problem_maintenance,
@@ -328,14 +324,10 @@ static void raise_group_maintenance_warning(const struct core *core, int group, 
 
 static void raise_node_maintenance_warning(const struct core *core, int node, const struct problem_sink *to)
 {
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
+        struct problem_sink about = SINK_FOR(to, "node", core->config->node[node].name);
 
-        about.node = core->config->node[node].name;
-        about.object = object;
         if (!about.node[0] || !cluster_document(core->cluster)->member[node].maintenance.on)
                 return;
-        text_format(object, sizeof(object), "node %s", about.node);
         set_maintenance_off_remedy(
                 problem_raise(&about, &problem_maintenance,
                               "%s is in maintenance: its groups do not fail over, and no group fails over "

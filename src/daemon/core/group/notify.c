@@ -287,16 +287,12 @@ bool core_notify_shutdown(struct core *core, void (*left)(struct core *core))
 
 void core_raise_notify_problems(const struct core *core, const struct problem_sink *to)
 {
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
-
-        about.object = object;
         for (size_t i = 0; core->notifier && i < GROUPS_MAX; i++) {
                 const struct notify_state *n = &core->notifier->group[i];
-                about.group = n->group ? group_name_by_id(core, n->group) : NULL;
-                if (!about.group)
+                const char *group = n->group ? group_name_by_id(core, n->group) : NULL;
+                if (!group)
                         continue;
-                text_format(object, sizeof(object), "group %s", about.group);
+                struct problem_sink about = SINK_FOR(to, "group", group);
                 if (is_slow(n))
                         problem_raise(
                                 &about, &problem_notify_slow,

@@ -81,12 +81,10 @@ static void probe_if_due(struct core *core, const struct problem_sink *to, struc
 
 static void report_target_problem(const struct problem_sink *to, const struct ping_target *t)
 {
-        char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT_SIZE];
-        struct problem_sink about = *to;
-
-        text_format(object, sizeof(object), "ping-target %s", ip_format(&t->ip, ip));
-        about.object = object;
+        char ip[IP_TEXT_SIZE];
+        struct problem_sink about = SINK_FOR(to, "ping-target", ip_format(&t->ip, ip));
         struct problem *p = readiness_report(&t->check, &about);
+
         if (p && t->remedy)
                 problem_set_remedy(p, "%s", t->remedy);
 }
@@ -177,8 +175,6 @@ static void check_strong_arbiter(struct core *core, const struct problem_sink *t
 void core_raise_arbiter_problems(struct core *core, const struct problem_sink *to)
 {
         enum arbiter_type kind = core->config->arbiter.type;
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
         struct arbiter_diagnosis d = {0};
 
         if (cluster_is_changing_arbiter(core->cluster))
@@ -188,8 +184,7 @@ void core_raise_arbiter_problems(struct core *core, const struct problem_sink *t
         if (kind == ARBITER_NONE || kind == ARBITER_FENCE ||
             cluster_get_arbiter_type(core->cluster) == CLUSTER_ARBITER_ABSENT)
                 return;
-        text_format(object, sizeof(object), "arbiter %s", config_arbiter_type_name(kind));
-        about.object = object;
+        struct problem_sink about = SINK_FOR(to, "arbiter", config_arbiter_type_name(kind));
         if (kind != ARBITER_PING) {
                 check_strong_arbiter(core, &about);
                 return;

@@ -13,21 +13,16 @@
 #include <errno.h>
 #include <string.h>
 
-static void check_fence_limit(const struct core *core, uint8_t node, struct problem_sink to)
+static void check_fence_limit(const struct core *core, uint8_t node, const struct problem_sink *to)
 {
-        const char *self = to.node;
-        char object[PROBLEM_OBJECT_SIZE];
-
-        if (!cluster_fence_limit_reached(core->cluster, node, to.now) &&
-            !arbiter_fence_limit_reached(&core->fence_arbiter, to.now))
+        if (!cluster_fence_limit_reached(core->cluster, node, to->now) &&
+            !arbiter_fence_limit_reached(&core->fence_arbiter, to->now))
                 return;
-        to.node = core->config->node[node].name;
-        to.object = object;
-        text_format(object, sizeof(object), "node %s", to.node);
+        struct problem_sink about = SINK_FOR(to, "node", core->config->node[node].name);
         problem_raise(
-                &to, &problem_fence_limit_reached,
+                &about, &problem_fence_limit_reached,
                 "%s has made three attempts to fence %s within ten minutes, so automatic fencing of that node is suspended",
-                self, to.node);
+                to->node, about.node);
 }
 
 static void check_fence_devices(struct core *core, const struct problem_sink *to)
@@ -44,7 +39,7 @@ static void check_fence_devices(struct core *core, const struct problem_sink *to
                 if (i == core->self || core_is_offline(core, i, to->now))
                         continue;
                 view.targets |= 1ULL << i;
-                check_fence_limit(core, i, *to);
+                check_fence_limit(core, i, to);
         }
         fencer_report_problems(core->fencer, view, to);
 }
@@ -54,12 +49,9 @@ static void check_watchdog(const struct core *core, struct problem_sink to)
         const struct config_watchdog *w = &core->config->watchdog;
         struct shared_state *shared = core->inherited.shared;
         int32_t state = atomic_load(&shared->watchdog_state);
-        char object[PROBLEM_OBJECT_SIZE];
 
         if (!w->present || state == WATCHDOG_STATE_ARMED)
                 return;
-        text_format(object, sizeof(object), "watchdog %s", w->device);
-        to.object = object;
         if (state == WATCHDOG_STATE_UNRELIABLE) {
                 problem_raise(
                         &to, &problem_watchdog_unreliable,
@@ -97,17 +89,14 @@ static bool needs_lease_filter(const struct config_group *g, int node)
 static void check_lease_filter(const struct core *core, const struct problem_sink *to)
 {
         const struct config *c = core->config;
-        char text[VIP_GATE_TEXT_SIZE] = "", object[PROBLEM_OBJECT_SIZE];
+        char text[VIP_GATE_TEXT_SIZE] = "";
 
         if (c->gate == LEASE_GATE_POLICY_OFF || vip_gate_get_status(core->vip_manager, text))
                 return;
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
-                struct problem_sink about = *to;
                 if (!needs_lease_filter(g, core->self))
                         continue;
-                text_format(object, sizeof(object), "group %s", g->name);
-                about.group = g->name;
-                about.object = object;
+                struct problem_sink about = SINK_FOR(to, "group", g->name);
                 if (c->gate == LEASE_GATE_POLICY_REQUIRE)
                         problem_raise(
                                 &about, &problem_lease_filter_required,
@@ -125,6 +114,6 @@ void core_raise_fencing_problems(struct core *core, const struct problem_sink *t
 {
         check_fence_devices(core, to);
         core_unfence_raise_problems(core, to);
-        check_watchdog(core, *to);
+        check_watchdog(core, SINK_FOR(to, "watchdog", core->config->watchdog.device));
         check_lease_filter(core, to);
 }

@@ -319,10 +319,7 @@ static void raise_resource_problems(const struct core *core, int group, const st
 {
         const struct config_group *g = &core->config->group[group];
         bool here = cluster_holds_group(core->cluster, g->id);
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
 
-        about.object = object;
         for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
                 struct engine_resource_view r = engine_get_resource_view(core->engine, group, i);
                 bool expected = (here && !config_resource_is_independent(&g->resource[i])) ||
@@ -332,10 +329,10 @@ static void raise_resource_problems(const struct core *core, int group, const st
                 const char *text = r.text ? r.text : "";
                 if (!stray && !(expected && strcmp(r.state, "failed") == 0))
                         continue;
-                text_format(object, sizeof(object), "%s %s", r.kind, r.name);
+                struct problem_sink about = SINK_FOR(to, r.kind, r.name);
                 struct problem *p = problem_raise(
                         &about, stray ? &problem_resource_outside_haven : &problem_resource_failed,
-                        "%s %s on %s%s%s%s", object, stray ? "is running" : "has failed", to->node,
+                        "%s %s on %s%s%s%s", about.object, stray ? "is running" : "has failed", to->node,
                         stray ? ", although its group is not active there" : "", text[0] ? ": " : "", text);
                 if (!stray && resource_kind_is_database(g->resource[i].kind) &&
                     engine_in_maintenance(core->engine, group))
@@ -365,17 +362,15 @@ static const char *remedy_for_failed_check(enum probe_reason reason)
 static void raise_failed_check_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
-        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
+        char text[REASON_TEXT_SIZE];
         bool holds = cluster_holds_group(core->cluster, g->id);
-        struct problem_sink about = *to;
         struct check_result result;
 
-        about.object = object;
         for (size_t i = 0; core->checker && i < g->check_count; i++) {
                 if (!(holds || g->check[i].everywhere) ||
                     !checker_get_result(core->checker, g->check[i].id, &result, text))
                         continue;
-                text_format(object, sizeof(object), "check %s", g->check[i].name);
+                struct problem_sink about = SINK_FOR(to, "check", g->check[i].name);
                 if (result.state == CHECK_STATE_UP && result.condition == CONDITION_SLOW)
                         problem_raise(&about, &problem_check_slow, "check %s of %s is slow: %s",
                                       g->check[i].name, g->name, text);
@@ -406,13 +401,9 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
 void core_raise_group_problems(struct core *core, const struct problem_sink *to)
 {
         uint64_t stopped = placement_stopped_groups(core->settings, cluster_document(core->cluster));
-        char object[PROBLEM_OBJECT_SIZE];
 
         for (int i = 0; i < (int)core->config->group_count; i++) {
-                struct problem_sink here = *to;
-                here.group = core->config->group[i].name;
-                here.object = object;
-                text_format(object, sizeof(object), "group %s", here.group);
+                struct problem_sink here = SINK_FOR(to, "group", core->config->group[i].name);
                 struct problem_sink cluster = here;
                 cluster.node = "";
                 if (stopped & 1ULL << i)

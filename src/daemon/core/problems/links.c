@@ -193,13 +193,9 @@ static bool check_local_link_address_exists(const struct core *core, int link, c
 
 static void raise_rejected_heartbeat_problem(const struct core *core, int node, const struct problem_sink *to)
 {
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
+        struct problem_sink about = SINK_FOR(to, "node", core->config->node[node].name);
         struct state_reason reason = {0};
 
-        about.node = core->config->node[node].name;
-        about.object = object;
-        text_format(object, sizeof(object), "node %s", about.node);
         core_key_mismatch_explain(core, node, to->now, &reason);
         if (reason.code == CODE_KEY_MISMATCH)
                 problem_raise(&about, &problem_link_key_mismatch,

@@ -106,13 +106,9 @@ static void set_quorum_remedy(struct problem *p, const struct quorum_status *s)
 /* Raises the node's problems, and returns whether the node is online. */
 static bool raise_problems_of_node(const struct core *core, int node, const struct problem_sink *to)
 {
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
+        struct problem_sink about = SINK_FOR(to, "node", core->config->node[node].name);
         struct state_reason reason;
 
-        about.node = core->config->node[node].name;
-        about.object = object;
-        text_format(object, sizeof(object), "node %s", about.node);
         bool online = cluster_node_status(core->cluster, (uint8_t)node, to->now, &reason) != NODE_OFFLINE;
         if (cluster_document(core->cluster)->member[node].detached)
                 raise_node_detached(online, &about);
@@ -132,15 +128,13 @@ static bool raise_problems_of_node(const struct core *core, int node, const stru
 static void raise_node_check_problems(const struct core *core, const struct problem_sink *to)
 {
         const struct config_node *n = &core->config->node[core->self];
-        char object[PROBLEM_OBJECT_SIZE], text[REASON_TEXT_SIZE];
-        struct problem_sink about = *to;
+        char text[REASON_TEXT_SIZE];
         struct check_result result;
 
-        about.object = object;
         for (size_t i = 0; core->checker && i < n->check_count; i++) {
                 if (!checker_get_result(core->checker, n->check[i].id, &result, text))
                         continue;
-                text_format(object, sizeof(object), "check %s", n->check[i].name);
+                struct problem_sink about = SINK_FOR(to, "check", n->check[i].name);
                 if (result.state == CHECK_STATE_UP && result.condition == CONDITION_SLOW)
                         problem_raise(&about, &problem_check_slow, "check %s of %s is slow: %s",
                                       n->check[i].name, n->name, text);
@@ -200,13 +194,10 @@ static void raise_quorum_problems(const struct core *core, int online, const str
 
 void core_raise_node_problems(const struct core *core, const struct problem_sink *to)
 {
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink cluster = *to;
+        struct problem_sink cluster = SINK_FOR(to, "cluster", core->config->cluster);
         int online = 0;
 
         cluster.node = "";
-        cluster.object = object;
-        text_format(object, sizeof(object), "cluster %s", core->config->cluster);
         for (int i = 0; i < (int)core->config->node_count; i++) {
                 if (!core->config->node[i].name[0] || !raise_problems_of_node(core, i, to))
                         continue;

@@ -17,6 +17,7 @@
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define COLLECT_INTERVAL span_s(1)
 /* Age at which another node's problem report is discarded. If 20 heartbeat intervals are longer, that time is
@@ -65,6 +66,20 @@ void core_problems_close(struct core *core)
         free(p);
 }
 
+struct problem_sink core_problem_sink_for(const struct problem_sink *to, const char *type, const char *name,
+                                          char object[static PROBLEM_OBJECT_SIZE])
+{
+        struct problem_sink about = *to;
+
+        text_format(object, PROBLEM_OBJECT_SIZE, "%s %s", type, name);
+        about.object = object;
+        if (strcmp(type, "group") == 0)
+                about.group = name;
+        else if (strcmp(type, "node") == 0)
+                about.node = name;
+        return about;
+}
+
 static const struct problem_list *get_node_problem_report(const struct core *core, int node, instant now)
 {
         span max_age = span_max(REPORT_MAX_AGE, span_multiply(cluster_timing(core->cluster).heartbeat, 20));
@@ -84,7 +99,6 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 struct incarnation now = cluster_incarnation(core->cluster, (uint8_t)i),
                                    before = p->incarnation[i];
                 bool online = core_is_online_peer(core, i, to->now);
-                char object[PROBLEM_OBJECT_SIZE];
 
                 p->incarnation[i] = online ? now : (struct incarnation){0};
                 if (!online || (before.boot && (before.boot != now.boot || before.core != now.core))) {
@@ -93,10 +107,7 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 }
                 if (!online || get_node_problem_report(core, i, to->now))
                         continue;
-                struct problem_sink about = *to;
-                about.node = core->config->node[i].name;
-                about.object = object;
-                text_format(object, sizeof(object), "node %s", about.node);
+                struct problem_sink about = SINK_FOR(to, "node", core->config->node[i].name);
                 problem_raise(&about, &problem_report_missing,
                               "%s is online but has not reported the results of its readiness checks",
                               about.node);

@@ -31,6 +31,12 @@ void core_problems_view(struct core *core, struct view *v);
 bool core_problems_write_report(struct core *core, int node, struct writer *w);
 void core_problems_read_report(struct core *core, int node, struct reader *r);
 
+/* Returns a copy of the sink `to` for the object "TYPE NAME", which is valid until the end of the enclosing block.
+ * The types "group" and "node" also set the member of that name. */
+#define SINK_FOR(to, type, name) core_problem_sink_for(to, type, name, (char[PROBLEM_OBJECT_SIZE]){0})
+struct problem_sink core_problem_sink_for(const struct problem_sink *to, const char *type, const char *name,
+                                          char object[static PROBLEM_OBJECT_SIZE]);
+
 /* Each of these functions examines one area, and adds the problems that it finds to `to`
  * (base/problem/problem.h). All of them are called each time the problem list is rebuilt, with `to->node` set
  * to this node and `to->group` empty. They must not block and must not call core_dispatch_event(). */

@@ -54,14 +54,9 @@ static bool is_run_here(const struct core *core, int group, const struct config_
                !starts_programs(core, group);
 }
 
-static void raise_failed_check(struct problem_sink about, const char *group, const struct config_check *check,
-                               const char *text)
+static void raise_failed_check(struct problem_sink about, const char *group, const char *text)
 {
-        char object[PROBLEM_OBJECT_SIZE];
-
-        text_format(object, sizeof(object), "check %s", check->name);
         about.group = group;
-        about.object = object;
         problem_raise(&about, &problem_standby_check_down, "the check would fail after a failover to %s: %s",
                       about.node, text);
 }
@@ -104,7 +99,8 @@ void core_raise_standby_check_problems(struct core *core, const struct problem_s
                         else if (checker_get_result(core->checker, id, &result, text) &&
                                  result.state == CHECK_STATE_DOWN &&
                                  result.condition != CONDITION_MAINTENANCE)
-                                raise_failed_check(*to, core->config->group[g].name, check, text);
+                                raise_failed_check(SINK_FOR(to, "check", check->name),
+                                                   core->config->group[g].name, text);
                 }
         for (size_t i = 0; core->checker && i < running->count; i++)
                 if (!contains(wanted.id, wanted.count, running->id[i]))

@@ -288,17 +288,13 @@ static bool lacks_failover(const struct core *core, int group, const struct fail
 void core_raise_failover_risk_problems(const struct core *core, const struct problem_sink *to)
 {
         struct failover_forecast f[GROUPS_MAX];
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
 
-        about.node = "";
-        about.object = object;
         forecast_all_groups(core, to->now, f);
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 if (!lacks_failover(core, g, &f[g]) || f[g].cause_already_reported)
                         continue;
-                about.group = core->config->group[g].name;
-                text_format(object, sizeof(object), "group %s", about.group);
+                struct problem_sink about = SINK_FOR(to, "group", core->config->group[g].name);
+                about.node = "";
                 struct problem *p =
                         problem_raise(&about, &problem_no_failover, "if %s fails, %s stops: %s",
                                       core->config->node[f[g].active].name, about.group, f[g].survival.text);
