@@ -283,33 +283,23 @@ static bool is_node_offline(void *user, int node)
         return core_is_offline(user, node, instant_now());
 }
 
-bool core_has_network_link(const struct core *core, int node, instant now)
-{
-        for (int link = 0; link < (int)core->config->link_count; link++) {
-                span silent;
-                if (core->settings->slow_links & 1U << link ||
-                    !config_link_is_shared(core->config, link, core->self, node))
-                        continue;
-                enum link_state state =
-                        cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent);
-                if (state == LINK_UP || state == LINK_LATE)
-                        return true;
-        }
-        return false;
-}
-
 static bool is_cut_off(void *user, const char *group, int node)
 {
         const struct core *core = user;
         instant now = instant_now();
 
-        if (!core->settings->slow_links || node == core->self || core_has_network_link(core, node, now))
+        if (!core->settings->slow_links || node == core->self || core_working_network_links(core, node, now))
                 return false;
         int g = config_find_group(core->config, group);
-        enum group_state state =
-                g < 0 ? GROUP_UNKNOWN
-                      : cluster_group_state_on_node(core->cluster, (uint8_t)g, (uint8_t)node, now);
+        enum group_state state = g < 0 ? GROUP_UNKNOWN : core_group_state_on(core, g, node, now);
         return state == GROUP_STOPPING || state == GROUP_STOPPED || state == GROUP_FAILED;
+}
+
+static instant last_heard(void *user, int node)
+{
+        const struct core *core = user;
+
+        return cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard;
 }
 
 /* Returns whether the node's heartbeats are overdue. The threshold is shorter than the failure timeout, so
@@ -323,15 +313,7 @@ static bool is_heartbeat_overdue(void *user, int node)
                             ? t.arbiter_after
                             : span_max(span_multiply(t.heartbeat, 2), span_us(t.dead.us / 3));
 
-        return span_between(cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard, instant_now()).us >
-               late.us;
-}
-
-static instant last_heard(void *user, int node)
-{
-        const struct core *core = user;
-
-        return cluster_get_peer_liveness(core->cluster, (uint8_t)node).heard;
+        return span_between(last_heard(user, node), instant_now()).us > late.us;
 }
 
 /* A link that has missed two heartbeats that arrived on another link is given up before the failure timeout,

@@ -232,20 +232,25 @@ struct core {
         bool has_successor;
 };
 
-/* core.c */
-/* Returns whether a network link to the node works. Serial and disk links carry no problem reports and no notes. */
-bool core_has_network_link(const struct core *core, int node, instant now);
-
 /* lookup.c */
 enum node_state core_node_state(const struct core *core, int node, instant now);
 bool core_is_offline(const struct core *core, int node, instant now);
 /* Returns false for this node, for a removed node and for an offline node. */
 bool core_is_online_peer(const struct core *core, int node, instant now);
+/* Returns whether heartbeats pass on the link in both directions, even if they are late. */
+bool core_link_works(const struct core *core, int node, int link, instant now);
+/* Returns the mask of the network links to the node that work. Serial and disk links carry no problem reports and
+ * no notes. */
+uint8_t core_working_network_links(const struct core *core, int node, instant now);
+struct incarnation core_own_incarnation(const struct core *core);
 /* Returns the index of the group with this ID, or -1. */
 int core_group_index(const struct config *config, uint32_t id);
 bool core_group_has_node(const struct config_group *g, int node);
 /* Returns the group's entry in the replicated state, or NULL. */
 const struct assignment *core_assignment(const struct core *core, int group);
+/* Returns this node's record of holding the group with this ID, or NULL. */
+const struct cluster_ownership *core_ownership(const struct core *core, uint32_t id);
+enum group_state core_group_state_on(const struct core *core, int group, int node, instant now);
 
 /* dispatch.c */
 /* Passes the event to the state machine and carries out the resulting actions. This function reads the clock

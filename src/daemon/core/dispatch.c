@@ -330,7 +330,7 @@ void core_dispatch_event(struct core *core, const struct cluster_event *event)
 void core_init_cluster(struct core *core)
 {
         struct shared_state *shared = core->inherited.shared;
-        struct cluster_start_params start = {.incarnation = {.boot = shared->boot, .core = shared->core}};
+        struct cluster_start_params start = {.incarnation = core_own_incarnation(core)};
 
         core_load_state(core, &start);
         core->bootstrapping = start.state_valid && start.state.document.version.n == 0;

@@ -109,20 +109,17 @@ static bool check_group_limit(const struct core *core, const struct config *fres
 
 static bool check_no_id_collision(const char *lock, uint32_t id, const struct config *fresh, FILE *to)
 {
+        int g = core_group_index(fresh, id);
         char text[160];
 
-        for (size_t g = 0; g < fresh->group_count; g++) {
-                if (fresh->group[g].id != id)
-                        continue;
+        if (g >= 0 && to) {
                 snprintf(
                         text, sizeof(text),
                         "the name of group %s has the same hash as the lock '%s', which is in use; rename the group",
                         fresh->group[g].name, lock);
-                if (to)
-                        print_group_error(fresh, &fresh->group[g], text, to);
-                return false;
+                print_group_error(fresh, &fresh->group[g], text, to);
         }
-        return true;
+        return g < 0;
 }
 
 bool core_locks_allow_reload(const struct core *core, const struct config *fresh, FILE *to)

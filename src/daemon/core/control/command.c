@@ -396,8 +396,7 @@ static int find_maintenance_group_on_node(const struct core *core, int node)
         for (uint64_t left = maintenance_suspended_groups(core->settings, d); left && node >= 0;
              left &= left - 1) {
                 int group = __builtin_ctzll(left);
-                if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node,
-                                                instant_now()) != GROUP_STOPPED)
+                if (core_group_state_on(core, group, node, instant_now()) != GROUP_STOPPED)
                         return group;
         }
         return -1;

@@ -122,7 +122,7 @@ static bool is_returning(const struct core *core, int node, instant now)
 
         for (uint8_t g = 0; instant_before(now, core->return_end[node]) && g < (uint8_t)c->group_count; g++)
                 if (c->group[g].everywhere && core_group_has_node(&c->group[g], node) &&
-                    cluster_group_state_on_node(core->cluster, g, (uint8_t)node, now) != GROUP_STARTED)
+                    core_group_state_on(core, g, node, now) != GROUP_STARTED)
                         return true;
         return false;
 }

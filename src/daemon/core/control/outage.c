@@ -40,12 +40,11 @@ const char *core_describe_node_obstacle(const struct core *core, const struct cl
 
 static const char *describe_pin(const struct core *core, const struct cluster_group *g, uint8_t owner)
 {
-        const struct problem_list *list = core_problems_get_list(core);
+        const struct problem *p =
+                core_problems_find(core, "data-outside-source", NULL, core->config->node[owner].name);
 
-        for (const struct problem *p = list->item; p < list->item + list->count; p++)
-                if (strcmp(p->code, "data-outside-source") == 0 &&
-                    strcmp(p->node, core->config->node[owner].name) == 0)
-                        return p->cause;
+        if (p)
+                return p->cause;
         return g->replicated
                        ? "a switchover would abort a long write on the primary, or the work behind a maintenance page"
                        : "a switchover would abort the work behind its maintenance page";

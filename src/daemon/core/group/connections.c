@@ -249,32 +249,6 @@ void core_connections_set_keys(struct core *core, const struct keyring *keys)
 
 /* --- The state --- */
 
-static uint8_t find_working_links(const struct core *core, int node, instant now)
-{
-        uint8_t links = 0;
-        span silent;
-
-        for (int link = 0; link < (int)core->config->link_count; link++) {
-                if (node == core->self || core->settings->slow_links & 1U << link ||
-                    !config_link_is_shared(core->config, link, core->self, node))
-                        continue;
-                enum link_state state =
-                        cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent);
-                links |= (uint8_t)((state == LINK_UP || state == LINK_LATE) << link);
-        }
-        return links;
-}
-
-static enum ownership_state get_ownership(const struct core *core, int group)
-{
-        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
-
-        for (uint8_t i = 0; i < p->ownership_count; i++)
-                if (p->ownership[i].group == core->config->group[group].id)
-                        return p->ownership[i].state;
-        return OWNERSHIP_NONE;
-}
-
 /* Returns whether a node other than `owner` keeps connections of the group, or serves it after a split brain. */
 static bool is_served_besides(const struct core *core, int group, int owner, instant now)
 {
@@ -288,8 +262,8 @@ static bool is_served_besides(const struct core *core, int group, int owner, ins
                             ? core_is_keeper(core, group, *node)
                             : cluster_kept_connections(core->cluster, (uint8_t)group, *node) > 0)
                         return true;
-                if (find_working_links(core, *node, now) &&
-                    cluster_group_state_on_node(core->cluster, (uint8_t)group, *node, now) == GROUP_STARTED)
+                if (core_working_network_links(core, *node, now) &&
+                    core_group_state_on(core, group, *node, now) == GROUP_STARTED)
                         return true;
         }
         return false;
@@ -297,7 +271,8 @@ static bool is_served_besides(const struct core *core, int group, int owner, ins
 
 static enum tcp_role get_role(struct core *core, int group, instant now)
 {
-        enum ownership_state state = get_ownership(core, group);
+        const struct cluster_ownership *ownership = core_ownership(core, core->config->group[group].id);
+        enum ownership_state state = ownership ? ownership->state : OWNERSHIP_NONE;
         const struct tcp_group *before = &tcp.sent.group[group];
         instant started = core->started[group].at;
 
@@ -328,9 +303,8 @@ static struct tcp_group describe_group(struct core *core, int group, instant now
                         result.recipients |= 1U << g->node[i];
         if (owner < 0 || result.role != TCP_ROLE_STANDBY || !tcp.elsewhere[group].since.us ||
             epoch_compare(a->epoch, tcp.elsewhere[group].epoch) != 0 ||
-            !find_working_links(core, owner, now) ||
-            cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)owner, now) !=
-                    GROUP_STARTED ||
+            !core_working_network_links(core, owner, now) ||
+            core_group_state_on(core, group, owner, now) != GROUP_STARTED ||
             is_served_besides(core, group, owner, now)) {
                 tcp.elsewhere[group].epoch = a ? a->epoch : (struct epoch){0};
                 tcp.elsewhere[group].since = now;
@@ -345,8 +319,7 @@ static bool is_keeping(const struct core *core, int group, instant now)
         const struct assignment *a = core_assignment(core, group);
 
         return cluster_kept_connections(core->cluster, (uint8_t)group, (uint8_t)core->self) > 0 && a &&
-               a->owner != NODE_NONE &&
-               cluster_group_state_on_node(core->cluster, (uint8_t)group, a->owner, now) == GROUP_STARTED;
+               a->owner != NODE_NONE && core_group_state_on(core, group, a->owner, now) == GROUP_STARTED;
 }
 
 static void send_state(struct core *core, instant now)
@@ -360,7 +333,7 @@ static void send_state(struct core *core, instant now)
         for (int node = 0; node < (int)core->config->node_count; node++)
                 if (is_same_incarnation(tcp.peer[node].tracks,
                                         cluster_incarnation(core->cluster, (uint8_t)node)))
-                        state.links[node] = find_working_links(core, node, now);
+                        state.links[node] = core_working_network_links(core, node, now);
         for (int link = 0; link < (int)core->config->link_count; link++) {
                 const struct ip *own = config_link_local_ip(core->config, link, core->self);
                 if (own && ip_is_link_local(own) &&
@@ -392,7 +365,7 @@ static uint64_t digest_inputs(const struct core *core, instant now)
         for (size_t i = 0; i < core->config->group_count; i++)
                 digest = digest * 31 + (uint64_t)core->started[i].at.us;
         for (int node = 0; node < (int)core->config->node_count; node++)
-                digest = digest * 31 + find_working_links(core, node, now);
+                digest = digest * 31 + core_working_network_links(core, node, now);
         return digest;
 }
 

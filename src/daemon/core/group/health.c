@@ -294,8 +294,7 @@ static bool is_instance_lacking(struct core *core, int group, bool runs_dependen
                                 char text[static CLUSTER_TEXT_SIZE])
 {
         const struct config_group *g = &core->config->group[group];
-        enum group_state state = cluster_group_state_on_node(core->cluster, (uint8_t)group,
-                                                             (uint8_t)core->self, instant_now());
+        enum group_state state = core_group_state_on(core, group, core->self, instant_now());
         bool is_being_adopted = core->started[group].adopted && state == GROUP_STARTING;
 
         text_format(text, CLUSTER_TEXT_SIZE, "the group %s is not up on this node", g->name);
@@ -335,8 +334,7 @@ bool core_health_has_healthy_peer(const struct core *core, int group)
 
         for (int node = 0; node < (int)core->config->node_count; node++)
                 if (node != core->self &&
-                    cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node,
-                                                instant_now()) == GROUP_STARTED &&
+                    core_group_state_on(core, group, node, instant_now()) == GROUP_STARTED &&
                     cluster_eligibility(core->cluster, (uint8_t)group, (uint8_t)node, text, sizeof(text)) ==
                             CODE_ELIGIBLE)
                         return true;

@@ -77,8 +77,7 @@ bool core_is_keeper(const struct core *core, int group, int node)
         if (peer.ever_heard && peer.heard.us == INSTANT_LONG_AGO.us)
                 return instant_before(now, instant_add(peer.silent_from, FIRST_HEARTBEAT_TIMEOUT));
         return cluster_kept_connections(core->cluster, (uint8_t)group, (uint8_t)node) > 0 ||
-               cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node, now) ==
-                       GROUP_STOPPING;
+               core_group_state_on(core, group, node, now) == GROUP_STOPPING;
 }
 
 static void set_keepers(struct core *core, int group, const struct config_resource *r, struct address *a)
@@ -109,8 +108,8 @@ static void check_kept_connections(struct core *core, int group, const struct co
         } else if (to && to->owner != NODE_NONE && to->owner != core->self &&
                    get_mac(core, r, to->owner, &owner.mac)) {
                 (void)ip_parse(get_note(core, "ip", r, to->owner), &owner.ip);
-                owner.has_started = cluster_group_state_on_node(core->cluster, (uint8_t)group, to->owner,
-                                                                instant_now()) == GROUP_STARTED;
+                owner.has_started =
+                        core_group_state_on(core, group, to->owner, instant_now()) == GROUP_STARTED;
                 owner.heard = cluster_get_peer_liveness(core->cluster, to->owner).heard;
                 address_follow_owner(a, &owner);
         }

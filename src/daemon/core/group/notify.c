@@ -91,14 +91,11 @@ static struct notify_state *get_notify_state(struct core *core, uint32_t group)
  * process is still adopting from the previous haven-core, and OWNERSHIP_NONE for a frozen group. */
 static enum ownership_state get_ownership_state(const struct core *core, uint32_t group)
 {
-        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
+        const struct cluster_ownership *o = core_ownership(core, group);
 
-        for (uint8_t i = 0; i < p->ownership_count; i++)
-                if (p->ownership[i].group == group && !p->ownership[i].frozen)
-                        return p->ownership[i].state == OWNERSHIP_STARTING && p->ownership[i].was_started
-                                       ? OWNERSHIP_STARTED
-                                       : p->ownership[i].state;
-        return OWNERSHIP_NONE;
+        if (!o || o->frozen)
+                return OWNERSHIP_NONE;
+        return o->state == OWNERSHIP_STARTING && o->was_started ? OWNERSHIP_STARTED : o->state;
 }
 
 static enum notify_role get_current_role(const struct core *core, int group, enum notify_role before)

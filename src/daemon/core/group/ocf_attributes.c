@@ -71,10 +71,8 @@ static bool is_synced_with_peers(void *user)
 static uint32_t get_node_incarnation(void *user, int node)
 {
         const struct core *core = user;
-        const struct shared_state *shared = core->inherited.shared;
-        struct incarnation of = node == core->self
-                                        ? (struct incarnation){.boot = shared->boot, .core = shared->core}
-                                        : cluster_incarnation(core->cluster, (uint8_t)node);
+        struct incarnation of = node == core->self ? core_own_incarnation(core)
+                                                   : cluster_incarnation(core->cluster, (uint8_t)node);
 
         return (uint32_t)(of.boot * 65599 + of.core);
 }

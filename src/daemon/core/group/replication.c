@@ -58,7 +58,7 @@ static struct replica_placement get_replica_placement(const struct core *core, u
         struct replica_placement p = {0};
 
         if (a && a->owner == core->self && a->from != NODE_NONE && a->from != core->self &&
-            cluster_group_state_on_node(core->cluster, group, a->from, instant_now()) == GROUP_STARTED &&
+            core_group_state_on(core, group, a->from, instant_now()) == GROUP_STARTED &&
             what_if_is_switchover(core->cluster, group, a->from)) {
                 struct replica_report source = cluster_replica_report(core->cluster, group, a->from);
                 p.switchover = a->epoch;
@@ -86,17 +86,6 @@ void core_replication_update(struct core *core)
         }
 }
 
-static bool has_paused_replica(const struct core *core, int group)
-{
-        const struct problem_list *list = core_problems_get_list(core);
-
-        for (const struct problem *p = list->item; p < list->item + list->count; p++)
-                if (strcmp(p->code, "data-replay-paused") == 0 &&
-                    strcmp(p->group, core->config->group[group].name) == 0)
-                        return true;
-        return false;
-}
-
 /* A node whose server awaits a restart is less preferred, so the leader switches over from such a primary as soon
  * as a replica needs none. The primary waits for whatever that would destroy, such as a backup of a paused replica. */
 static bool awaits_restart_for_upgrade(const struct core *core, int group,
@@ -105,7 +94,8 @@ static bool awaits_restart_for_upgrade(const struct core *core, int group,
         if (is->role != DATA_ROLE_PRIMARY)
                 return is->upgrade != DATA_UPGRADE_NONE;
         return is->upgrade == DATA_UPGRADE_DUE && !is->long_write &&
-               !is->warning[DATA_WARN_OUTSIDE_SOURCE][0] && !has_paused_replica(core, group);
+               !is->warning[DATA_WARN_OUTSIDE_SOURCE][0] &&
+               !core_problems_find(core, "data-replay-paused", core->config->group[group].name, NULL);
 }
 
 void core_replication_on_report(struct core *core, int group)
@@ -244,8 +234,7 @@ static const char *role_name_on_node(const struct core *core, int group, int nod
                 return own && own->has_report ? roles[own->status.role] : "unknown";
         if (core_is_offline(core, node, instant_now()))
                 return "offline";
-        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)node, instant_now()) ==
-            GROUP_STARTED)
+        if (core_group_state_on(core, group, node, instant_now()) == GROUP_STARTED)
                 return core_maintenance_has_lost_primary(core, group) ? "unknown" : "leads";
         switch (cluster_replica_report(core->cluster, (uint8_t)group, (uint8_t)node).state) {
         case REPLICA_DATA_UNKNOWN: return "unknown";
@@ -412,7 +401,7 @@ static bool is_switchover_pending(const struct core *core, int group, const stru
         enum group_state s = GROUP_STOPPED;
 
         if (a->from != NODE_NONE && a->from != core->self)
-                s = cluster_group_state_on_node(core->cluster, (uint8_t)group, a->from, instant_now());
+                s = core_group_state_on(core, group, a->from, instant_now());
         return s == GROUP_STARTED || s == GROUP_STOPPING;
 }
 

@@ -33,25 +33,22 @@ static void save_start_times(const struct core *core)
                         core->options.run_dir, PATH_START_TIMES);
 }
 
-static void restore_start_time(struct core *core, uint32_t id, instant at)
-{
-        for (size_t g = 0; g < core->config->group_count; g++)
-                if (core->config->group[g].id == id && instant_reached(instant_now(), at))
-                        core->started[g].at = at;
-}
-
 void core_start_times_load(struct core *core)
 {
         char text[GROUPS_MAX * LINE_SIZE + 1], *rest;
         uint32_t id;
-        int64_t at;
+        instant at;
 
         if (core->inherited.shared->core <= 1)
                 return;
         (void)file_read_text(CORE_RUN_PATH(core, PATH_START_TIMES), text, sizeof(text));
-        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest))
-                if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at) == 2)
-                        restore_start_time(core, id, (instant){at});
+        for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
+                if (sscanf(line, "%" SCNx32 " %" SCNd64, &id, &at.us) != 2)
+                        continue;
+                int g = core_group_index(core->config, id);
+                if (g >= 0 && instant_reached(instant_now(), at))
+                        core->started[g].at = at;
+        }
 }
 
 void core_record_group_start(struct core *core, int group)

@@ -344,8 +344,7 @@ void core_update_retry_alerts(struct core *core, int group)
         if (!core->started[group].retry_alerted || cluster_is_retrying_group(core->cluster, (uint8_t)group))
                 return;
         core->started[group].retry_alerted = false;
-        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self, instant_now()) ==
-            GROUP_STARTED)
+        if (core_group_state_on(core, group, core->self, instant_now()) == GROUP_STARTED)
                 core_raise_alert(core, ALERT_UP, cluster_log_event_type_name(EVENT_GROUP_STARTED),
                                  core->config->group[group].name, "has recovered after repeated failures");
 }

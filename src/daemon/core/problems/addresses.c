@@ -286,16 +286,6 @@ static bool is_cluster_node(const struct core *core, const struct ip *ip)
         return false;
 }
 
-static bool link_is_down(const struct core *core, int node, int link, instant now)
-{
-        span silent;
-        enum link_state state =
-                link < 0 ? LINK_UP
-                         : cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &silent);
-
-        return state != LINK_UP && state != LINK_LATE;
-}
-
 static uint8_t score_missed_probe(const struct neighbor *n, bool link_down, bool alone)
 {
         if (!n->has_active_vip && n->answered.us == INSTANT_LONG_AGO.us)
@@ -316,9 +306,9 @@ static void update_isolation_score(struct core *core, struct neighbor *n, const 
         for (int i = 0; i < (int)core->config->node_count; i++) {
                 bool is_peer = i != core->self && node_group_mask(core, i) & n->groups &&
                                !core_is_offline(core, i, now);
-                bool down = is_peer && link_is_down(core, i, link, now),
+                bool down = is_peer && link >= 0 && !core_link_works(core, i, link, now),
                      silent = is_peer && node_reports_problem(core, i, object);
-                bool reports = is_peer && core_has_network_link(core, i, now), alone = down && !reports;
+                bool reports = is_peer && core_working_network_links(core, i, now), alone = down && !reports;
 
                 n->urgent |= down || silent;
                 if (!fails ||

@@ -51,16 +51,9 @@ uint16_t core_check_tcp_port(const struct config_check *check)
 
 static bool is_link_silent(const struct core *core, int link, instant now)
 {
-        span unused;
-
-        for (int node = 0; node < (int)core->config->node_count; node++) {
-                if (!core_is_online_peer(core, node, now))
-                        continue;
-                enum link_state state =
-                        cluster_link_state(core->cluster, (uint8_t)node, (uint8_t)link, now, &unused);
-                if (state != LINK_UP && state != LINK_LATE)
+        for (int node = 0; node < (int)core->config->node_count; node++)
+                if (core_is_online_peer(core, node, now) && !core_link_works(core, node, link, now))
                         return true;
-        }
         return false;
 }
 
@@ -198,13 +191,7 @@ __attribute__((format(printf, 4, 5))) static json_t *add_finding(const struct su
 
 static bool has_network_problem(const struct core *core, const char *node)
 {
-        const struct problem_list *list = core_problems_get_list(core);
-
-        for (const struct problem *p = list->item; p < list->item + list->count; p++)
-                if (strcmp(p->node, node) == 0 &&
-                    text_has_word("gateway-unreachable interface-down interface-missing", p->code))
-                        return true;
-        return false;
+        return core_problems_find(core, "gateway-unreachable interface-down interface-missing", NULL, node);
 }
 
 /* Returns the name of the first member that is true, or NULL. */

@@ -105,11 +105,9 @@ static void raise_everywhere_group_problems(const struct core *core, int group,
         bool runs = false, expected = false, failed = false;
 
         for (size_t i = 0; i < g->node_count; i++)
-                runs |= cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], to->now) ==
-                        GROUP_STARTED;
+                runs |= core_group_state_on(core, group, g->node[i], to->now) == GROUP_STARTED;
         for (size_t i = 0; i < g->node_count; i++) {
-                enum group_state state =
-                        cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], to->now);
+                enum group_state state = core_group_state_on(core, group, g->node[i], to->now);
                 struct state_reason reason = {0};
                 if (state == GROUP_STARTED || core_node_state(core, g->node[i], to->now) != NODE_ONLINE ||
                     cluster_is_spare_node_for_group(core->cluster, (uint8_t)group, g->node[i]))
@@ -266,9 +264,9 @@ static void raise_enabled_group_problems(struct core *core, int group, const str
         struct state_reason reason;
         enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, to->now, &reason);
         /* The source of a switchover serves while it waits for the target. */
-        bool is_preparing =
-                state == GROUP_STARTING && reason.code == CODE_NONE && a && a->from != NODE_NONE &&
-                cluster_group_state_on_node(core->cluster, (uint8_t)group, a->from, to->now) == GROUP_STARTED;
+        bool is_preparing = state == GROUP_STARTING && reason.code == CODE_NONE && a &&
+                            a->from != NODE_NONE &&
+                            core_group_state_on(core, group, a->from, to->now) == GROUP_STARTED;
 
         if (a)
                 raise_recorded_group_failures(core, group, a->failed, to);
@@ -309,8 +307,7 @@ static void raise_stopped_group_problems(const struct core *core, int group, con
         static const struct state_reason reason = {
                 CODE_STOP_FAILED, "the group could not be stopped; stop its resources manually on that node"};
 
-        if (cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self, to->now) ==
-            GROUP_BLOCKED)
+        if (core_group_state_on(core, group, core->self, to->now) == GROUP_BLOCKED)
                 raise_group_state_problem(core, group, GROUP_BLOCKED, &reason, to)->severity =
                         SEVERITY_REDUNDANCY_LOST;
 }
@@ -383,8 +380,7 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
                         problem_raise(&about, &problem_group_check_down, "check %s of %s is down: %s",
                                       g->check[i].name, g->name, text);
                 if (g->check[i].everywhere &&
-                    cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)core->self,
-                                                to->now) != GROUP_STARTED)
+                    core_group_state_on(core, group, core->self, to->now) != GROUP_STARTED)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
                 bool is_excused = core->started[group].excused_checks & 1U << i;
                 if (is_excused && span_between(result.since, to->now).us < ROUTINE_OUTAGE_MAX.us)

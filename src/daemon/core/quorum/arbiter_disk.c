@@ -87,7 +87,6 @@ bool core_is_node_index_final(const struct core *core)
 int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
 {
         const struct config *config = core->config;
-        const struct shared_state *shared = core->inherited.shared;
         char program[PATH_SIZE];
         struct disk_setup setup = {.loop = core->loop,
                                    .program = program,
@@ -96,7 +95,7 @@ int core_arbiter_disk_open(struct core *core, const struct keyring *keys)
                                    .cluster = config->cluster,
                                    .self = (uint8_t)core->self,
                                    .node_count = (uint8_t)config->node_count,
-                                   .writer = {.boot = shared->boot, .core = shared->core},
+                                   .writer = core_own_incarnation(core),
                                    .interval = config->heartbeat,
                                    .on_reply = on_arbiter_reply,
                                    .on_packet = on_disk_message,

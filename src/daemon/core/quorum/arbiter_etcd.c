@@ -157,12 +157,10 @@ void core_arbiter_etcd_request(struct core *core, const struct arbiter_request *
 {
         struct etcd_arbiter *etcd = core->etcd;
         struct etcd_vote_request *next = &etcd->next;
-        const struct shared_state *shared = core->inherited.shared;
 
         next->requested_at = instant_now();
-        next->q = witness_from_arbiter_request(
-                request, core->config->node[core->self].name,
-                (struct incarnation){.boot = shared->boot, .core = shared->core}, next->document);
+        next->q = witness_from_arbiter_request(request, core->config->node[core->self].name,
+                                               core_own_incarnation(core), next->document);
         etcd->has_next = true;
         if (etcd->busy && span_between(etcd->sent, next->requested_at).us > 2 * request->dead.us)
                 report_unavailable(etcd, ARBITER_FAULT_UNREACHABLE,

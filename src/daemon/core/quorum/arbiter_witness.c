@@ -134,7 +134,6 @@ static void send_request(struct witness_client *w)
 void core_arbiter_witness_request(struct core *core, const struct arbiter_request *request)
 {
         struct witness_client *w = core->witness;
-        const struct shared_state *shared = core->inherited.shared;
         const char *name = core->config->node[core->self].name;
 
         if (w->unanswered_since.us != 0 &&
@@ -144,8 +143,7 @@ void core_arbiter_witness_request(struct core *core, const struct arbiter_reques
                                    "cluster's name and key");
         if (w->unanswered_since.us != 0)
                 w->use_second_key = !w->use_second_key;
-        w->request = witness_from_arbiter_request(
-                request, name, (struct incarnation){.boot = shared->boot, .core = shared->core}, w->document);
+        w->request = witness_from_arbiter_request(request, name, core_own_incarnation(core), w->document);
         w->repeated = false;
         send_request(w);
 }

@@ -207,8 +207,7 @@ static void forecast_everywhere_group(const struct core *core, int group, instan
         char why[CLUSTER_TEXT_SIZE];
 
         for (uint8_t i = 0; i < g->node_count; i++) {
-                running += cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], now) ==
-                           GROUP_STARTED;
+                running += core_group_state_on(core, group, g->node[i], now) == GROUP_STARTED;
                 spare |= cluster_is_spare_node_for_group(core->cluster, (uint8_t)group, g->node[i]) &&
                          cluster_eligibility(core->cluster, (uint8_t)group, g->node[i], why, sizeof(why)) ==
                                  CODE_ELIGIBLE &&

@@ -94,9 +94,7 @@ void core_failover_stats_update(struct core *core)
                         continue;
                 if (!epoch_equal(a->epoch, g->epoch))
                         record_new_assignment(core, g, a, now);
-                if (g->started_at.us &&
-                    cluster_group_state_on_node(core->cluster, (uint8_t)i, (uint8_t)core->self, now) ==
-                            GROUP_STARTED)
+                if (g->started_at.us && core_group_state_on(core, i, core->self, now) == GROUP_STARTED)
                         record_failover_end(g, now);
         }
 }

@@ -158,8 +158,7 @@ static enum haven_state local_group_state(struct core *core, int group,
                                           const struct cluster_ownership *ownership)
 {
         if (core->config->group[group].everywhere) {
-                enum group_state s = cluster_group_state_on_node(core->cluster, (uint8_t)group,
-                                                                 (uint8_t)core->self, instant_now());
+                enum group_state s = core_group_state_on(core, group, core->self, instant_now());
                 return s == GROUP_STARTED ? HAVEN_ACTIVE : s == GROUP_STARTING ? HAVEN_STARTING : HAVEN_AWAY;
         }
         return ownership ? to_haven_state(ownership) : HAVEN_AWAY;
@@ -169,12 +168,8 @@ static void fill_status_file_group(struct core *core, int group, struct status_f
 {
         const struct config_group *g = &core->config->group[group];
         const struct assignment *a = core_assignment(core, group);
-        const struct cluster_shared_state *p = cluster_get_shared_state(core->cluster);
-        const struct cluster_ownership *ownership = NULL;
+        const struct cluster_ownership *ownership = core_ownership(core, g->id);
 
-        for (uint8_t i = 0; i < p->ownership_count && !ownership; i++)
-                if (p->ownership[i].group == g->id)
-                        ownership = &p->ownership[i];
         text_copy(to->name, sizeof(to->name), g->name);
         to->everywhere = g->everywhere;
         to->state = local_group_state(core, group, ownership);

@@ -205,8 +205,7 @@ static void fill_group_instances(struct core *core, int group, const struct assi
 
         v->instance_count = (int)g->node_count;
         for (int i = 0; i < v->instance_count; i++) {
-                enum group_state s =
-                        cluster_group_state_on_node(core->cluster, (uint8_t)group, g->node[i], now);
+                enum group_state s = core_group_state_on(core, group, g->node[i], now);
                 text_copy(v->instance[i].node, sizeof(v->instance[i].node),
                           core->config->node[g->node[i]].name);
                 text_copy(v->instance[i].state, sizeof(v->instance[i].state), cluster_group_state_name(s));
@@ -237,8 +236,7 @@ static uint64_t get_nodes_running_group(const struct core *core, int group, inst
         uint64_t nodes = 0;
 
         for (size_t i = 0; i < core->config->node_count; i++) {
-                enum group_state s =
-                        cluster_group_state_on_node(core->cluster, (uint8_t)group, (uint8_t)i, now);
+                enum group_state s = core_group_state_on(core, group, i, now);
                 if (core->config->node[i].name[0] && s != GROUP_STOPPED && s != GROUP_FAILED)
                         nodes |= 1ULL << i;
         }
