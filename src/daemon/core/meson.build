@@ -1,5 +1,5 @@
 helpers += {'haven-core': {
-  'sources': [revision_h, files('core.c', 'dispatch.c', 'event_log.c', 'file_saver.c', 'lookup.c', 'loop_latency.c', 'realtime_limit.c', 'state.c',
+  'sources': [revision_h, files('core.c', 'dispatch.c', 'event_log.c', 'lookup.c', 'loop_latency.c', 'realtime_limit.c', 'state.c',
                                 'web_server.c', 'config/admin.c', 'config/confirm.c',
                                 'config/loader.c', 'config/reload.c', 'config/saved_config.c',
                                 'config/settings.c', 'control/command.c',

@@ -54,7 +54,7 @@ static int write_record(struct monitoring *mon, const char *endpoint, const stru
         writer_put_text(&out, endpoint);
         writer_put_u64(&out, (uint64_t)now);
         text_format(name, sizeof(name), "%s %u", ip_format(&command->ip, address), command->port);
-        file_saver_mark_dirty(mon->saver);
+        monitoring_schedule_save(mon);
         return monitoring_put_record(mon, alert_state_key(ALERT_RECORD_DRAIN, name), ALERT_RECORD_DRAIN,
                                      bytes, (size_t)(out.at - bytes));
 }

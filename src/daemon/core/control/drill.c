@@ -65,7 +65,7 @@ static void write_drill_result(struct core *core, const struct drill_result *res
         writer_put_u64(&out, (uint64_t)result->outage_us);
         monitoring_put_record(mon, alert_state_key(ALERT_RECORD_FAILOVER_TEST, result->group),
                               ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes));
-        file_saver_mark_dirty(mon->saver);
+        monitoring_schedule_save(mon);
 }
 
 void core_drill_view(const struct core *core, const char *group, struct view_drill *v)

@@ -153,7 +153,7 @@ void core_maintenance_record_reason(struct core *core, const struct request *req
         else if (mon)
                 monitoring_erase_record(mon, record_key_for_request(request));
         if (mon)
-                file_saver_mark_dirty(mon->saver);
+                monitoring_schedule_save(mon);
         snprintf(text, sizeof(text), "maintenance%s%s is %s%s%s, by %s%s%s",
                  request->resource[0] ? " of resource " : "", request->resource, request->on ? "on" : "off",
                  request->duration.us ? " for " : "",

@@ -36,7 +36,7 @@ static int set_attribute(void *user, const char *name, const char *text)
                 error = monitoring_put_record(mon, key, ALERT_RECORD_AGENT_SHARED_DATA, bytes, (size_t)n + 1);
         else
                 monitoring_erase_record(mon, key);
-        file_saver_mark_dirty(mon->saver);
+        monitoring_schedule_save(mon);
         return error == -EALREADY ? 0 : error;
 }
 

@@ -72,7 +72,7 @@ static void log_problem_event(struct monitoring *mon, const struct problem *p, e
 
         text_format(subject, sizeof(subject), "%.*s", (int)strcspn(name, ":"), name);
         core_log_event(mon->core, "problem", code, subject, 0, text);
-        file_saver_mark_dirty(mon->saver);
+        monitoring_schedule_save(mon);
 }
 
 /* Returns whether the problem's `cause` text already names the affected object and node. The event message

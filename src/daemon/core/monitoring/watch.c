@@ -26,7 +26,6 @@
  * arrived. */
 #define NEW_LEADER_ALERT_DELAY_MAX span_s(5)
 #define SILENCE_UPDATE_INTERVAL    span_s(60)
-#define ALERT_STATE_FILE_NAME      "watch"
 
 struct watch_time monitoring_now(void)
 {
@@ -259,7 +258,7 @@ static void monitoring_record_trap(struct monitoring *mon, const struct watch_ch
                 return;
         monitoring_put_record(mon, alert_state_key(ALERT_RECORD_LAST_TRAP, history.name),
                               ALERT_RECORD_LAST_TRAP, bytes, trap_record_encode(&history, bytes));
-        file_saver_mark_dirty(mon->saver);
+        monitoring_schedule_save(mon);
 }
 
 /* Initializes a `trap` check that is starting on this node with the last result that an outside program sent
@@ -453,13 +452,6 @@ static void on_tick(void *user)
 
 /* --- Setup and shutdown --- */
 
-static int encode_alert_state(void *user, uint8_t **ret_bytes, size_t *ret_n)
-{
-        struct monitoring *mon = user;
-
-        return alert_state_encode(mon->alert_state, ret_bytes, ret_n);
-}
-
 static void on_delivery_error(void *user, const char *alert, const char *text)
 {
         struct monitoring *mon = user;
@@ -475,7 +467,7 @@ static void on_alert_queue_change(void *user)
 int core_watch_open(struct core *core)
 {
         struct monitoring *mon = calloc(1, sizeof(*mon));
-        char program[PATH_SIZE], path[PATH_SIZE];
+        char program[PATH_SIZE];
         const struct alert_queue_hooks hooks = {.on_delivery_event = on_delivery_error,
                                                 .on_change = on_alert_queue_change,
                                                 .describe_impact = monitoring_describe_impact,
@@ -497,9 +489,7 @@ int core_watch_open(struct core *core)
         mon->watches = watches_new(core->config);
         int error = mon->tick && mon->alert_state && mon->watches ? build_check_ids(mon) : -ENOMEM;
         if (!error)
-                error = path_join(core->options.state_dir, ALERT_STATE_FILE_NAME, path);
-        if (!error)
-                error = file_saver_new(core->loop, path, encode_alert_state, mon, &mon->saver);
+                error = monitoring_open_file(mon);
         if (!error)
                 error = path_find_program("haven-alert", program);
         if (!error)
@@ -507,7 +497,7 @@ int core_watch_open(struct core *core)
                                         &hooks, &mon->alert_queue);
         if (error)
                 return error;
-        monitoring_load_alert_state(mon, path);
+        monitoring_load_alert_state(mon);
         loop_timer_start(mon->tick, span_ms(TICK_MS), span_ms(TICK_MS));
         return 0;
 }
@@ -553,7 +543,7 @@ void core_watch_close(struct core *core)
         }
         alert_probes_free(mon->probes);
         alert_queue_free(mon->alert_queue);
-        file_saver_free(mon->saver);
+        monitoring_close_file(mon);
         watches_free(mon->watches);
         alert_state_free(mon->alert_state);
         problem_list_free(&mon->disappeared_problems);

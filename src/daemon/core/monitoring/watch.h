@@ -5,7 +5,6 @@
 
 #include "base/problem/list.h"
 #include "daemon/core/core.h"
-#include "daemon/core/file_saver.h"
 #include "monitor/alert/alert_queue.h"
 #include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_probe.h"
@@ -21,6 +20,18 @@ struct watch_check_id {
         uint8_t check;
 };
 
+/* The copy of the alert state on disk. A worker thread writes it, so that a slow disk delays no heartbeat. */
+struct alert_state_file {
+        char path[PATH_SIZE];
+        struct worker_thread *worker;
+        bool is_outdated;
+        /* `bytes`, `n` and `error` belong to the worker thread while it is busy. */
+        uint8_t *bytes;
+        size_t n;
+        int error;
+        int logged_error;
+};
+
 struct monitoring {
         struct core *core;
         struct alert_state *alert_state;
@@ -29,7 +40,7 @@ struct monitoring {
         struct alert_probes *probes; /* NULL until an alert is configured */
         struct delivery *test;       /* `haven test-alert` in progress, or NULL */
         struct api_reply *test_reply;
-        struct file_saver *saver;
+        struct alert_state_file file;
         uv_timer_t evaluation_timer; /* next evaluation of which notifications are due */
         /* fires every second, to update whether this node delivers the alerts and to announce problems */
         struct loop_timer *tick;
@@ -44,10 +55,9 @@ struct monitoring {
         /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
          * measured yet. */
         int64_t wall_offset_us;
-        struct problem_list
-                /* Announced problems that have disappeared, but too recently to be announced as resolved. In
-                 * these entries, `since_us` is the time at which the problem disappeared. */
-                disappeared_problems;
+        /* Announced problems that have disappeared, but too recently to be announced as resolved. In these
+         * entries, `since_us` is the time at which the problem disappeared. */
+        struct problem_list disappeared_problems;
 };
 
 struct watch_time monitoring_now(void);
@@ -60,12 +70,16 @@ void monitoring_schedule_notifications(struct monitoring *mon);
 int monitoring_put_record(struct monitoring *mon, uint64_t key, enum alert_record_type type,
                           const void *bytes, size_t n);
 void monitoring_erase_record(struct monitoring *mon, uint64_t key);
-/* Schedules a write of the replicated alert state to disk. This function and the next four are defined in
+/* Prepares to save the alert state. Returns 0 or a negative errno. This function and the next six are defined in
  * watch_state.c. */
+int monitoring_open_file(struct monitoring *mon);
+/* Waits for the write in progress, and writes any later changes synchronously. */
+void monitoring_close_file(struct monitoring *mon);
+/* Writes the alert state to disk, immediately or after the write that is in progress. */
 void monitoring_schedule_save(struct monitoring *mon);
 /* Loads the saved alert state and applies it to the watches. Logs an error if the file is damaged or
  * unreadable. */
-void monitoring_load_alert_state(struct monitoring *mon, const char *path);
+void monitoring_load_alert_state(struct monitoring *mon);
 /* Writes the changed states of the services that this node checks to the replicated alert state. */
 void monitoring_publish_changed_services(struct monitoring *mon);
 /* Adds an alert suppression (an acknowledgment, a silence or a disabled check), and replicates it to all

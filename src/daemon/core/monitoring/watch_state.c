@@ -3,17 +3,20 @@
 #include "daemon/core/monitoring/watch.h"
 
 #include "base/bytes.h"
+#include "base/child/worker.h"
 #include "base/file.h"
 #include "base/log.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 
-#define ALERT_STATE_FILE_MAX (16 * 1024 * 1024)
+#define ALERT_STATE_FILE_NAME "watch"
+#define ALERT_STATE_FILE_MAX  (16 * 1024 * 1024)
 
 static uint32_t wall_clock_seconds(void)
 {
@@ -37,11 +40,6 @@ static int find_service_by_key(const struct monitoring *mon, uint64_t key)
                 if (mon->key[i] == key)
                         return (int)i;
         return -ENOENT;
-}
-
-void monitoring_schedule_save(struct monitoring *mon)
-{
-        file_saver_mark_dirty(mon->saver);
 }
 
 static void publish_service_state(struct monitoring *mon, size_t i)
@@ -234,6 +232,78 @@ void core_alert_state_read(void *user, int node, const uint8_t *bytes, size_t n)
                 monitoring_schedule_save(mon);
 }
 
+/* --- The file --- */
+
+static void write_file(void *user)
+{
+        struct alert_state_file *f = &((struct monitoring *)user)->file;
+
+        f->error = file_replace(f->path, f->bytes, f->n, 0600);
+}
+
+/* Returns whether the file must be written. */
+static bool encode_if_outdated(struct monitoring *mon)
+{
+        if (!mon->file.is_outdated ||
+            alert_state_encode(mon->alert_state, &mon->file.bytes, &mon->file.n) != 0)
+                return false;
+        mon->file.is_outdated = false;
+        return true;
+}
+
+static void finish_write(struct alert_state_file *f)
+{
+        free(f->bytes);
+        f->bytes = NULL;
+        if (f->error && f->error != f->logged_error)
+                log_error(
+                        "cannot write %s: %s; its contents are kept in memory only; check that the directory is writable and has free space",
+                        f->path, strerror(-f->error));
+        f->logged_error = f->error;
+}
+
+static void on_write_done(void *user)
+{
+        struct monitoring *mon = user;
+
+        finish_write(&mon->file);
+        if (mon->file.is_outdated)
+                monitoring_schedule_save(mon);
+}
+
+void monitoring_schedule_save(struct monitoring *mon)
+{
+        mon->file.is_outdated = true;
+        if (!worker_is_busy(mon->file.worker) && encode_if_outdated(mon))
+                worker_request_run(mon->file.worker);
+}
+
+int monitoring_open_file(struct monitoring *mon)
+{
+        const struct worker_setup setup = {.loop = mon->core->loop,
+                                           .policy = SCHED_OTHER,
+                                           .work = write_file,
+                                           .on_done = on_write_done,
+                                           .user = mon};
+        int error = path_join(mon->core->options.state_dir, ALERT_STATE_FILE_NAME, mon->file.path);
+
+        return error ? error : worker_new(&setup, &mon->file.worker);
+}
+
+void monitoring_close_file(struct monitoring *mon)
+{
+        if (!mon->file.worker)
+                return;
+        if (!worker_free(mon->file.worker)) {
+                mon->file.is_outdated = true;
+                free(mon->file.bytes);
+        }
+        if (encode_if_outdated(mon)) {
+                write_file(mon);
+                finish_write(&mon->file);
+        }
+}
+
 /* Returns the time since the file was written, by the wall clock. */
 static span get_file_age(const char *path)
 {
@@ -243,8 +313,9 @@ static span get_file_age(const char *path)
         return span_max(span_us(us), SPAN_ZERO);
 }
 
-void monitoring_load_alert_state(struct monitoring *mon, const char *path)
+void monitoring_load_alert_state(struct monitoring *mon)
 {
+        const char *path = mon->file.path;
         uint8_t *bytes = malloc(ALERT_STATE_FILE_MAX);
         ssize_t n = bytes ? file_read(path, bytes, ALERT_STATE_FILE_MAX) : -ENOMEM;
         const struct alert_record *r;

@@ -62,7 +62,7 @@ static void write_start_record(struct monitoring *mon, const struct start_record
         writer_put_u64(&out, (uint64_t)record->wall_us);
         monitoring_put_record(mon, start_record_key(record->group, record->node),
                               ALERT_RECORD_GROUP_PLACEMENT, bytes, (size_t)(out.at - bytes));
-        file_saver_mark_dirty(mon->saver);
+        monitoring_schedule_save(mon);
 }
 
 static bool find_start_record(const struct core *core, int group, int node, struct epoch epoch,
