@@ -10,11 +10,9 @@
 #include "config/node_overrides.h"
 #include "config/output/secret.h"
 #include "daemon/core/config/admin.h"
-#include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
-#include "daemon/core/realtime_limit.h"
 
 #include <errno.h>
 #include <fcntl.h>

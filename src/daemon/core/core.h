@@ -452,6 +452,22 @@ void core_log_cluster_event(struct core *core, const struct cluster_log_entry *n
 void core_log_event(struct core *core, const char *kind, enum reason_code code, const char *subject,
                     unsigned alert, const char *text);
 
+/* loop_latency.c */
+/* Starts to measure the duration of event loop iterations. If an iteration takes a quarter of the lease
+ * duration or longer, a warning is written to the event log, at most once a minute. */
+void core_loop_latency_open(struct core *core);
+/* Describes what the event loop is doing, so that the warning about delayed heartbeats can name the cause if
+ * this iteration takes too long. `what` is not copied, and must stay valid until the iteration ends. */
+void core_loop_latency_set_cause(struct core *core, const char *what);
+/* Returns the duration of the longest event loop iteration so far. */
+span core_loop_latency_max(const struct core *core);
+
+/* realtime_limit.c */
+/* Lets the calling thread, which must be the main thread, use its real-time priority for at most 80% of the
+ * time. For the rest, it competes with ordinary processes. Does nothing without the permission for
+ * PRIORITY_SUPERVISOR. */
+void core_realtime_limit_start(void);
+
 /* state.c */
 /* Starts the thread that writes the state file. Returns 0 or a negative errno. */
 int core_state_writer_open(struct core *core);
@@ -631,6 +647,13 @@ void core_start_times_reindex(struct core *core, const struct config *old);
  * not count as a failure. That is the case until the check first passes after the group's start, but at most
  * until the start timeout expires. */
 bool core_check_in_startup_grace(const struct core *core, int group, int check);
+
+/* group/restart_times.c */
+/* Reads the groups' measured start and stop durations that an earlier haven-core has saved. The cluster state
+ * machine must already be initialized. */
+void core_restart_times_load(struct core *core);
+/* Saves the groups' measured start and stop durations if they have changed. Called after every event. */
+void core_restart_times_update(struct core *core);
 
 /* group/run_commands.c */
 int core_run_commands_open(struct core *core);

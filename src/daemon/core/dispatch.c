@@ -11,7 +11,6 @@
 #include "daemon/core/group/connections.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/maintenance.h"
-#include "daemon/core/group/restart_times.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"

@@ -1,11 +1,10 @@
 /* Measures the iterations of haven-core's event loop with a libuv prepare handle, and reports the slow
- * ones. */
-#include "daemon/core/loop_latency.h"
+ * ones. Heartbeats and all other work are delayed for as long as an iteration takes. */
+#include "daemon/core/core.h"
 
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
-#include "daemon/core/core.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,7 +4,7 @@
  * ordinary processes, such as haven's helpers, and nothing for real-time threads of a lower priority, such as the
  * one that receives DRBD's acknowledgments. A separate thread enforces the limit, so that it also holds for a loop
  * that never ends its iteration. */
-#include "daemon/core/realtime_limit.h"
+#include "daemon/core/core.h"
 
 #include "base/clock.h"
 #include "state/supervisor_ipc.h"

@@ -10,7 +10,6 @@
 #include "daemon/core/config/loader.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/core.h"
-#include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"

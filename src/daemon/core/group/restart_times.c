@@ -1,5 +1,10 @@
-/* Saves and restores the measured restart times of the groups (restart_times.h). */
-#include "daemon/core/group/restart_times.h"
+/* Keeps the measured restart times of the groups (cluster/timing/restart_cost.h) in the run directory.
+ * Without them, a restart of haven-core would lower the tuned failure timeout until each group has been
+ * started again.
+ *
+ * The file has one line per group: the group ID in hexadecimal, and the durations of the latest start and
+ * stop in microseconds. */
+#include "daemon/core/core.h"
 
 #include "base/file.h"
 #include "base/log.h"

@@ -5,7 +5,7 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
-#include "daemon/core/quorum/arbiter_diagnosis.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include <string.h>
 

@@ -46,7 +46,6 @@ struct inspector {
         uint32_t situation; /* digest of the groups' owners and the online nodes; a change causes a run */
         instant repeat_at;
         span clock_offset[NODES_MAX];
-        struct standby_checks standby_checks;
 };
 
 static const struct problem_type *const finding_types[] = {
@@ -353,11 +352,6 @@ void core_inspection_close(struct core *core)
         json_decref(in->history);
         free(in->description);
         free(in);
-}
-
-struct standby_checks *core_standby_checks(const struct core *core)
-{
-        return &core->inspector->standby_checks;
 }
 
 /* --- The exchange --- */

@@ -28,12 +28,5 @@ int core_group_running_node(const struct core *core, int group, instant now);
 bool core_is_standby_for(const struct core *core, int group);
 
 /* standby_checks.c */
-/* The group's health checks that this node runs as a standby. */
-struct standby_checks {
-        uint64_t digest; /* of the configuration that they belong to */
-        size_t count;
-        uint32_t id[GROUPS_MAX * CHECKS_MAX];
-};
-struct standby_checks *core_standby_checks(const struct core *core);
 /* Returns the IP address that a network check connects to. The family is 0 if there is none. */
 struct ip core_check_target(const struct config_check *check);

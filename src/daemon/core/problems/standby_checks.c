@@ -13,6 +13,13 @@
 /* Turns the ID of a group's check into that of its copy on a standby node. */
 #define STANDBY_ID_MASK 0x55555555U
 
+/* The groups' health checks that this node runs as a standby. */
+static struct standby_checks {
+        uint64_t digest; /* of the configuration that they belong to */
+        size_t count;
+        uint32_t id[GROUPS_MAX * CHECKS_MAX];
+} running;
+
 struct ip core_check_target(const struct config_check *check)
 {
         const char *start = check->type == CHECK_HTTP ? strstr(check->http.url, "://") : NULL;
@@ -83,7 +90,7 @@ static void start_check(const struct core *core, uint32_t id, const struct confi
 
 void core_raise_standby_check_problems(struct core *core, const struct problem_sink *to)
 {
-        struct standby_checks *running = core_standby_checks(core), wanted = {.digest = core->config->digest};
+        struct standby_checks wanted = {.digest = core->config->digest};
         char text[REASON_TEXT_SIZE];
         struct check_result result;
 
@@ -94,7 +101,7 @@ void core_raise_standby_check_problems(struct core *core, const struct problem_s
                         if (!is_run_here(core, g, check, to->now))
                                 continue;
                         wanted.id[wanted.count++] = id;
-                        if (wanted.digest != running->digest || !contains(running->id, running->count, id))
+                        if (wanted.digest != running.digest || !contains(running.id, running.count, id))
                                 start_check(core, id, check);
                         else if (checker_get_result(core->checker, id, &result, text) &&
                                  result.state == CHECK_STATE_DOWN &&
@@ -102,8 +109,8 @@ void core_raise_standby_check_problems(struct core *core, const struct problem_s
                                 raise_failed_check(SINK_FOR(to, "check", check->name),
                                                    core->config->group[g].name, text);
                 }
-        for (size_t i = 0; core->checker && i < running->count; i++)
-                if (!contains(wanted.id, wanted.count, running->id[i]))
-                        checker_stop_check(core->checker, running->id[i]);
-        *running = wanted;
+        for (size_t i = 0; core->checker && i < running.count; i++)
+                if (!contains(wanted.id, wanted.count, running.id[i]))
+                        checker_stop_check(core->checker, running.id[i]);
+        running = wanted;
 }

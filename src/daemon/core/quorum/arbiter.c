@@ -4,7 +4,6 @@
  * because both sides of a partition can get their vote. Each of the other arbiters has its own file. */
 #include "base/duration.h"
 #include "config/node_overrides.h"
-#include "daemon/core/quorum/arbiter_diagnosis.h"
 #include "daemon/core/quorum/quorum.h"
 
 #include <stdarg.h>

@@ -1,10 +1,9 @@
 /* Connects haven-core to the disk arbiter (src/quorum/disk). Passes the state machine's requests to the disk
  * and the replies back, and uses the disk's message slots as an additional heartbeat link. */
-#include "daemon/core/quorum/arbiter_diagnosis.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include "base/log.h"
 #include "base/text.h"
-#include "daemon/core/quorum/quorum.h"
 #include "net/heartbeat/disk_relay.h"
 #include "quorum/disk/fault.h"
 

@@ -3,14 +3,13 @@
  *
  * Only one exchange with etcd runs at a time. A new request waits until the running exchange has ended, and
  * replaces any request that is already waiting. */
-#include "daemon/core/quorum/arbiter_diagnosis.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include "base/child/supervised.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/arbiter/cas_arbiter.h"
-#include "daemon/core/quorum/quorum.h"
 #include "quorum/etcd/ipc.h"
 
 #include <errno.h>

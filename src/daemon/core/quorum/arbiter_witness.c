@@ -8,14 +8,13 @@
  * Every request also contains `run_id`, a number that identifies the current run of the witness process (its
  * incarnation). If the witness has restarted and the number is outdated, the witness asks for the request to
  * be repeated. */
-#include "daemon/core/quorum/arbiter_diagnosis.h"
+#include "daemon/core/quorum/quorum.h"
 
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
-#include "daemon/core/quorum/quorum.h"
 #include "net/heartbeat/cipher.h"
 #include "net/heartbeat/witness_protocol.h"
 

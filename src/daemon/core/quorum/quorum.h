@@ -2,7 +2,31 @@
  * apply. */
 #pragma once
 
+#include "base/problem/problem.h"
 #include "daemon/core/core.h"
+
+enum arbiter_fault {
+        ARBITER_FAULT_NONE,
+        ARBITER_FAULT_UNREACHABLE,
+        ARBITER_FAULT_KEY,
+        ARBITER_FAULT_INVALID,
+        ARBITER_FAULT_UNWRITABLE,
+};
+
+/* Why this node cannot obtain the arbiter's vote. problems/arbiter.c turns this into a problem. */
+struct arbiter_diagnosis {
+        enum arbiter_fault fault;
+        char cause[PROBLEM_TEXT_SIZE];
+        /* advice for the operator; if NULL, the default advice for this type of fault is shown */
+        const char *remedy;
+};
+
+/* Each of these functions describes the fault of one arbiter in *ret, which the caller must have zeroed. *ret
+ * stays unchanged if no fault is known. `responds` means that the cluster state machine has recently accepted
+ * a response from the arbiter. */
+void core_arbiter_witness_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret);
+void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret);
+void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosis *ret);
 
 /* arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
@@ -34,6 +58,8 @@ void core_arbiter_send_request(struct core *core);
  * votes for this node". The caller puts the arbiter's name before the returned string. `lost` means that the
  * arbiter has lost its state, and `older` that its state is out of date. */
 const char *core_arbiter_vote_text(enum arbiter_request_type ask, bool yes, bool lost, bool older);
+/* Returns how long `arbiter ping` waits for a reply from a ping target. */
+span core_arbiter_ping_timeout(const struct core *core);
 /* Stores a description of the arbiter's latest response for the status. */
 void core_arbiter_set_status(struct core *core, const char *format, ...)
         __attribute__((format(printf, 2, 3)));

@@ -10,7 +10,6 @@
 #include "daemon/core/config/admin.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/maintenance.h"
-#include "daemon/core/loop_latency.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/status/simulate.h"
