@@ -476,7 +476,6 @@ static int run_daemon(struct core *core)
         core_saved_config_write(core);
         core_confirm_resume_waiting(core);
         core_health_open(core, NULL);
-        core_access_open(core);
         core_admin_open(core);
         if (core_control_socket_open(core) < 0)
                 return HAVEND_EXIT_FAILURE;

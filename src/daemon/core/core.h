@@ -597,7 +597,6 @@ int core_control_socket_open(struct core *core);
  * commands. */
 void core_control_socket_reload(struct core *core);
 void core_control_socket_close(struct core *core);
-void core_access_open(struct core *core);
 bool core_client_may_use_locks(const struct core *core, const struct peer_credentials *who);
 
 /* status/simulate.c */

@@ -390,12 +390,10 @@ void core_admin_show_confirm_deadline(const struct core *core, instant now, stru
 
 void core_admin_open(struct core *core)
 {
-        char path[2 * PATH_SIZE];
-
         admin.core = core;
-        text_format(path, sizeof(path), "%s/%s/%s", core->options.state_dir, PATH_CONFIG_VERSIONS,
-                    PATH_VERSION_CURRENT);
-        admin.has_version = access(path, F_OK) == 0;
+        admin.has_version = access(PATH_FORMAT("%s/" PATH_CONFIG_VERSIONS "/" PATH_VERSION_CURRENT,
+                                               core->options.state_dir),
+                                   F_OK) == 0;
         if (admin.has_version)
                 request_config_sync();
 }

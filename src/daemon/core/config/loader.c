@@ -24,7 +24,7 @@ struct config_loader {
         struct loaded_config result;
 };
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
+void config_loader_print_error(void *user, const char *file, int line, const char *text)
 {
         config_print_error(user, file, line, text);
 }
@@ -90,7 +90,7 @@ static void load_in_worker(void *user)
         size_t size;
         FILE *to = memory_stream_open(&loaded->messages, &size);
 
-        loaded->config = config_load(loader->path, on_config_error, to);
+        loaded->config = config_load(loader->path, config_loader_print_error, to);
         if (loaded->config)
                 secret_register_for_redaction(loaded->config);
         if (loaded->config && key_load(loaded->config->key_path, &loaded->keys, reason) < 0) {

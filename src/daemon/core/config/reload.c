@@ -132,11 +132,6 @@ bool core_locks_allow_reload(const struct core *core, const struct config *fresh
         return fits;
 }
 
-static void on_config_error(void *user, const char *file, int line, const char *text)
-{
-        config_print_error(user, file, line, text);
-}
-
 static bool new_config_keeps_running_groups(struct core *core, const struct config *fresh, FILE *to)
 {
         bool keeps = true;
@@ -630,7 +625,7 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
                                              struct reload_report *r)
 {
         config_apply_interface_names(fresh->config, core->options.node);
-        if (!config_can_reload(core->config, fresh->config, on_config_error, r->to) ||
+        if (!config_can_reload(core->config, fresh->config, config_loader_print_error, r->to) ||
             !new_config_keeps_running_groups(core, fresh->config, r->to) ||
             !has_mirror_directories(core, fresh, r->to) ||
             !arbiter_allows_reload(core, fresh->config, r->dry_run, r->to) ||

@@ -35,7 +35,7 @@ struct user_name_cache {
         } user[CACHED_USERS_MAX];
 };
 
-void core_access_open(struct core *core)
+static void cache_user_names(struct core *core)
 {
         struct user_name_cache *n = calloc(1, sizeof(*n));
         auto_fclose FILE *file = file_open_stream("/etc/passwd");
@@ -201,8 +201,9 @@ static void on_run_dir_timer(uv_timer_t *timer)
 int core_control_socket_open(struct core *core)
 {
         const char *path = CORE_RUN_PATH(core, PATH_SOCKET);
-        int error = open_api_socket(core, path, false);
 
+        cache_user_names(core);
+        int error = open_api_socket(core, path, false);
         if (error) {
                 log_error("cannot open control socket %s: %s", path, strerror(-error));
                 return error;

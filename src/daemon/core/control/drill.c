@@ -41,14 +41,9 @@ struct failover_drill {
         struct epoch epoch;
 };
 
-struct drill_result {
-        char group[NAME_SIZE], from[NAME_SIZE], to[NAME_SIZE];
-        int64_t wall_us, outage_us;
-};
-
 /* --- The record of the result --- */
 
-static void write_drill_result(struct core *core, const struct drill_result *result)
+static void write_drill_result(struct core *core, const char *group, const char *new_owner, span outage)
 {
         struct monitoring *mon = core->monitoring;
         uint8_t bytes[DRILL_RECORD_SIZE_MAX];
@@ -58,12 +53,12 @@ static void write_drill_result(struct core *core, const struct drill_result *res
                 return;
         writer_init(&out, bytes, sizeof(bytes));
         writer_put_u8(&out, DRILL_RECORD_VERSION);
-        writer_put_text(&out, result->group);
-        writer_put_text(&out, result->from);
-        writer_put_text(&out, result->to);
-        writer_put_u64(&out, (uint64_t)result->wall_us);
-        writer_put_u64(&out, (uint64_t)result->outage_us);
-        monitoring_put_record(mon, alert_state_key(ALERT_RECORD_FAILOVER_TEST, result->group),
+        writer_put_text(&out, group);
+        writer_put_text(&out, core->config->node[core->self].name);
+        writer_put_text(&out, new_owner);
+        writer_put_u64(&out, (uint64_t)monitoring_now().wall_us);
+        writer_put_u64(&out, (uint64_t)outage.us);
+        monitoring_put_record(mon, alert_state_key(ALERT_RECORD_FAILOVER_TEST, group),
                               ALERT_RECORD_FAILOVER_TEST, bytes, (size_t)(out.at - bytes));
         monitoring_schedule_save(mon);
 }
@@ -74,24 +69,24 @@ void core_drill_view(const struct core *core, const char *group, struct view_dri
         const struct alert_record *r =
                 mon ? alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_FAILOVER_TEST, group))
                     : NULL;
-        struct drill_result p;
+        char name[NAME_SIZE];
         struct reader in;
 
         if (!r)
                 return;
         reader_init(&in, r->bytes, r->size);
         uint8_t version = reader_get_u8(&in);
-        reader_get_text(&in, p.group, sizeof(p.group));
+        reader_get_text(&in, name, sizeof(name));
         reader_get_text(&in, v->from, sizeof(v->from));
         reader_get_text(&in, v->to, sizeof(v->to));
-        p.wall_us = (int64_t)reader_get_u64(&in);
-        p.outage_us = (int64_t)reader_get_u64(&in);
+        int64_t wall_us = (int64_t)reader_get_u64(&in);
+        int64_t outage_us = (int64_t)reader_get_u64(&in);
         if (in.failed || version != DRILL_RECORD_VERSION)
                 return;
-        int64_t age = monitoring_now().wall_us - p.wall_us;
-        v->since_us = p.wall_us;
+        int64_t age = monitoring_now().wall_us - wall_us;
+        v->since_us = wall_us;
         v->age_us = age > 0 ? age : 0;
-        v->outage_us = p.outage_us;
+        v->outage_us = outage_us;
 }
 
 /* --- The simulated failure --- */
@@ -220,18 +215,14 @@ static void handle_drill_end_request(struct core *core, const struct request *re
 {
         struct failover_drill *d = core->drill;
         char text[160], outage[SPAN_TEXT_SIZE];
-        struct drill_result p = {.wall_us = monitoring_now().wall_us, .outage_us = request->duration.us};
 
         if (!d || d->reply || d->group != text_hash(request->group)) {
                 api_reply_send(reply, -ENOENT,
                                "no failover test (drill) of this group is in progress on this node");
                 return;
         }
-        text_copy(p.group, sizeof(p.group), request->group);
-        text_copy(p.from, sizeof(p.from), core->config->node[core->self].name);
-        text_copy(p.to, sizeof(p.to), d->new_owner);
         if (request->duration.us) {
-                write_drill_result(core, &p);
+                write_drill_result(core, request->group, d->new_owner, request->duration);
                 snprintf(text, sizeof(text), "failed over to %s; the outage lasted %s", d->new_owner,
                          duration_format(request->duration, outage));
                 core_log_event(core, "drill", CODE_DRILL_FINISHED, request->group, 0, text);

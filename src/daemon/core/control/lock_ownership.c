@@ -83,12 +83,6 @@ void core_locks_post_event(struct lock_server *l, const struct local_lock *lock,
 
 /* --- Releasing locks --- */
 
-static void lock_cgroup_path(const struct lock_server *l, const struct local_lock *lock,
-                             char path[static CGROUP_PATH_SIZE])
-{
-        run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, lock->name, path);
-}
-
 /* Revokes the lock, because the program that holds it has not released it in time or may have exited. If the
  * program is in haven's cgroup, the caller then kills it. Any other program learns of the revocation from the
  * status file, but may keep using the lock until the lease expiry that it last read there. The lock therefore
@@ -118,7 +112,7 @@ static bool try_release_lock(struct lock_server *l, struct local_lock *lock)
                 revoke_lock(l, lock);
         if (!lock->revoked && lock->client)
                 return false;
-        lock_cgroup_path(l, lock, path);
+        run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, lock->name, path);
         if (liveness_cgroup_is_populated(path)) {
                 resource_cgroup_kill(path);
                 return false;
@@ -161,8 +155,7 @@ static void start_poll_timer(struct lock_server *l)
 
 /* --- Actions of the state machine --- */
 
-/* Initializes the lock's entry in the table of held locks, replacing any earlier one. Returns NULL if the
- * table is full. */
+/* Initializes the lock's entry in the table of held locks, replacing any earlier one. */
 static struct local_lock *init_lock_entry(struct lock_server *l, const struct cluster_action *a)
 {
         struct local_lock *lock = core_locks_find_held(l, a->lock);

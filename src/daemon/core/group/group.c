@@ -135,6 +135,16 @@ static void record_exclusive_data_flag(struct core *core, int group)
                 g->exclusive == EXCLUSIVE_DATA;
 }
 
+/* Fails the action with an event of this type, because the group cannot be marked as held in shared memory. */
+static void report_pending_cleanup(struct core *core, const struct cluster_action *a,
+                                   enum cluster_event_type type)
+{
+        const char *text = "havend is still cleaning up after the group's previous run on this node";
+
+        core_dispatch_event(core, &(struct cluster_event){
+                                          .type = type, .group = a->group, .epoch = a->epoch, .text = text});
+}
+
 static void start_group(struct core *core, const struct cluster_action *a)
 {
         if (core->config->group[a->group].everywhere) {
@@ -154,13 +164,7 @@ static void start_group(struct core *core, const struct cluster_action *a)
         if (!held || !mark_addresses_held(core, a->group)) {
                 if (held)
                         mark_group_free(core, a->group);
-                core_dispatch_event(
-                        core,
-                        &(struct cluster_event){
-                                .type = CLUSTER_EV_START_FAILED,
-                                .group = a->group,
-                                .epoch = a->epoch,
-                                .text = "havend is still cleaning up after the group's previous run on this node"});
+                report_pending_cleanup(core, a, CLUSTER_EV_START_FAILED);
                 return;
         }
         engine_start_group(core->engine, a->group, to_engine_epoch(a->epoch), ENGINE_START_ALL, a->probe);
@@ -183,13 +187,7 @@ static void prepare_migration(struct core *core, const struct cluster_action *a)
                                    a->epoch))
                 run_migration_step(core, a, ENGINE_MIGRATE_PREPARE);
         else
-                core_dispatch_event(
-                        core,
-                        &(struct cluster_event){
-                                .type = CLUSTER_EV_MIGRATED,
-                                .group = a->group,
-                                .epoch = a->epoch,
-                                .text = "havend is still cleaning up after the group's previous run on this node"});
+                report_pending_cleanup(core, a, CLUSTER_EV_MIGRATED);
 }
 
 void core_mark_releasing_before_stop(struct core *core, const struct cluster_action *a)

@@ -85,11 +85,6 @@ void core_watch_view(const struct core *core, struct view *v)
                     queue.delivery_problem, queue.dropped ? "; some alerts were dropped, see the log" : "");
 }
 
-static void set_json_string(json_t *object, const char *key, const char *text)
-{
-        json_object_set_new(object, key, view_json_string(text));
-}
-
 /* Returns the reason why the service's alerts are suppressed, or "". */
 static const char *suppression_reason(const struct monitoring *mon, const struct watch_target *t,
                                       const struct watch_time *time)
@@ -103,14 +98,21 @@ static const char *suppression_reason(const struct monitoring *mon, const struct
         return t->dependency_failing ? "behind a failure" : t->incident.flapping ? "flapping" : "";
 }
 
-/* Counts, for each `watch` section, the monitored services whose check cannot be run
+/* Adds up, for each `watch` section, the monitored services whose check cannot be run
  * (WATCH_TARGET_UNCHECKABLE). */
 static void count_uncheckable_services(const struct monitoring *mon, int count[static WATCHES_MAX])
 {
-        memset(count, 0, WATCHES_MAX * sizeof(*count));
         for (size_t i = 0; i < watches_target_count(mon->watches); i++)
                 count[watches_get_target(mon->watches, i)->watch] +=
                         watches_get_target(mon->watches, i)->state == WATCH_TARGET_UNCHECKABLE;
+}
+
+/* Returns whether this node has the latest check message and the time of the last state change of a monitored
+ * service. It does if it runs the checks itself. Otherwise it does only while the service is failing, because
+ * only failures are replicated in detail. */
+static bool has_current_details(const struct monitoring *mon, const struct watch_target *t)
+{
+        return watches_is_run_locally(mon->watches, t->watch) || watch_target_is_failing(t);
 }
 
 /* Returns the service's state as far as this node knows it. `uncheckable` is the result of
@@ -124,7 +126,7 @@ static enum watch_target_state infer_service_state(const struct monitoring *mon,
 {
         struct watch_summary summary;
 
-        if (watches_is_run_locally(mon->watches, t->watch) || watch_target_is_failing(t))
+        if (has_current_details(mon, t))
                 return t->state;
         return monitoring_get_watch_summary(mon, t->watch, &summary) &&
                                summary.unknown <= uncheckable[t->watch]
@@ -132,31 +134,20 @@ static enum watch_target_state infer_service_state(const struct monitoring *mon,
                        : WATCH_TARGET_UNKNOWN;
 }
 
-/* Returns whether this node has the latest check message and the time of the last state change of a monitored
- * service. It does if it runs the checks itself. Otherwise it does only while the service is failing, because
- * only failures are replicated in detail. */
-static bool has_current_details(const struct monitoring *mon, const struct watch_target *t)
-{
-        return watches_is_run_locally(mon->watches, t->watch) || watch_target_is_failing(t);
-}
-
 static json_t *service_to_json(const struct monitoring *mon, const struct watch_target *t,
                                const int *uncheckable, const struct watch_time *time)
 {
         const struct config_watch *c = &mon->core->config->watch[t->watch];
         bool knows_age = has_current_details(mon, t) && t->since.us != 0;
-        json_t *one = json_object();
+        json_int_t age_us = knows_age ? span_between(t->since, time->now).us : -1;
 
-        set_json_string(one, "watch", c->name);
-        set_json_string(one, "service", c->service[t->service].name);
-        set_json_string(one, "host", c->host[t->host]);
-        set_json_string(one, "state", state_names[infer_service_state(mon, t, uncheckable)]);
-        json_object_set_new(one, "age_us",
-                            json_integer(knows_age ? span_between(t->since, time->now).us : -1));
-        json_object_set_new(one, "failures", json_integer(watch_target_failure_streak(t)));
-        set_json_string(one, "text", has_current_details(mon, t) ? t->text : "");
-        set_json_string(one, "quiet", suppression_reason(mon, t, time));
-        return one;
+        return json_pack("{s:o, s:o, s:o, s:s, s:I, s:I, s:o, s:s}", "watch", view_json_string(c->name),
+                         "service", view_json_string(c->service[t->service].name), "host",
+                         view_json_string(c->host[t->host]), "state",
+                         state_names[infer_service_state(mon, t, uncheckable)], "age_us", age_us, "failures",
+                         (json_int_t)watch_target_failure_streak(t), "text",
+                         view_json_string(has_current_details(mon, t) ? t->text : ""), "quiet",
+                         suppression_reason(mon, t, time));
 }
 
 static json_t *suppressions_to_json(const struct monitoring *mon, const struct watch_time *time)
@@ -164,20 +155,14 @@ static json_t *suppressions_to_json(const struct monitoring *mon, const struct w
         json_t *marks = json_array();
 
         for (size_t i = 0; i < watches_suppression_count(mon->watches); i++) {
-                const struct watch_suppression *suppression = watches_get_suppression(mon->watches, i);
-                json_t *one = json_object();
-                set_json_string(one, "kind", suppression_names[suppression->type]);
-                set_json_string(one, "about", suppression->about);
-                set_json_string(one, "who", suppression->who);
-                set_json_string(one, "text", suppression->text);
-                json_object_set_new(
-                        one, "left_us",
-                        json_integer(
-                                suppression->until.us == INSTANT_NEVER.us
-                                        ? -1
-                                        : span_max(span_between(time->now, suppression->until), SPAN_ZERO)
-                                                  .us));
-                json_array_append_new(marks, one);
+                const struct watch_suppression *s = watches_get_suppression(mon->watches, i);
+                json_int_t left_us = s->until.us == INSTANT_NEVER.us
+                                             ? -1
+                                             : span_max(span_between(time->now, s->until), SPAN_ZERO).us;
+                json_array_append_new(
+                        marks, json_pack("{s:s, s:o, s:o, s:o, s:I}", "kind", suppression_names[s->type],
+                                         "about", view_json_string(s->about), "who", view_json_string(s->who),
+                                         "text", view_json_string(s->text), "left_us", left_us));
         }
         return marks;
 }
@@ -189,7 +174,7 @@ json_t *core_watch_to_json(void *user)
         struct watch_time time = monitoring_now();
         json_t *report = json_object();
         struct alert_queue_status queue;
-        int uncheckable[WATCHES_MAX];
+        int uncheckable[WATCHES_MAX] = {0};
 
         json_object_set_new(report, "own", core_health_to_json(core));
         if (!mon)
@@ -202,7 +187,7 @@ json_t *core_watch_to_json(void *user)
         alert_queue_get_status(mon->alert_queue, &queue);
         json_object_set_new(alerts, "waiting", json_integer((json_int_t)queue.waiting));
         json_object_set_new(alerts, "dropped", json_integer((json_int_t)queue.dropped));
-        set_json_string(alerts, "text", queue.delivery_problem);
+        json_object_set_new(alerts, "text", view_json_string(queue.delivery_problem));
         json_t *names = json_array();
         for (size_t i = 0; i < core->config->alert_count; i++)
                 json_array_append_new(names, view_json_string(core->config->alert[i].name));

@@ -293,7 +293,6 @@ static void on_alloc(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)
 {
         struct witness_client *w = udp->data;
 
-        (void)suggested;
         *ret_buffer = uv_buf_init((char *)w->input, sizeof(w->input));
 }
 

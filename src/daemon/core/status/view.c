@@ -60,32 +60,25 @@ static void fill_fencing_state(struct core *core, int node, struct view_node *v)
                          duration_format(span_s((watchdog.us + 999999) / 1000000), time));
 }
 
-/* If no interface has one of this node's heartbeat addresses, writes a message about it to `text`. Otherwise
- * leaves `text` unchanged. Other nodes receive nothing from this node on a link whose address is missing. */
-static void describe_missing_address(const struct core *core, char *text, size_t size)
+/* Describes problems of this node that the cluster state machine does not know about: a failed check, or a heartbeat
+ * address that no interface has. Other nodes receive nothing from this node on a link whose address is missing. */
+static void describe_local_problem(struct core *core, struct state_reason *r)
 {
         char device[VIP_IFNAME_SIZE], address[IP_TEXT_SIZE];
         bool carrier;
 
-        for (int l = 0; l < (int)core->config->link_count; l++) {
-                const struct ip *own = config_link_local_ip(core->config, l, core->self);
-                if (own && !vip_find_interface(core->vip_manager, own, device, &carrier))
-                        snprintf(text, size, "no interface has this node's heartbeat address %s",
-                                 ip_format(own, address));
-        }
-}
-
-/* Describes problems of this node that the cluster state machine does not know about. */
-static void describe_local_problem(struct core *core, struct state_reason *r)
-{
         core_health_describe_failure(core, r->text, sizeof(r->text));
         if (r->text[0]) {
                 r->code = CODE_CHECK_FAILED;
                 return;
         }
-        describe_missing_address(core, r->text, sizeof(r->text));
-        if (r->text[0])
-                r->code = CODE_ADDRESS_MISSING;
+        for (int l = 0; l < (int)core->config->link_count; l++) {
+                const struct ip *own = config_link_local_ip(core->config, l, core->self);
+                if (own && !vip_find_interface(core->vip_manager, own, device, &carrier))
+                        state_reason_set(r, CODE_ADDRESS_MISSING,
+                                         "no interface has this node's heartbeat address %s",
+                                         ip_format(own, address));
+        }
 }
 
 static void fill_node_status(struct core *core, int node, instant now, struct view_node *v)
