@@ -48,10 +48,10 @@ static int find_group_index(const struct engine *e, const struct resource_group 
         return -1;
 }
 
-static void on_group_report(void *user, struct resource_group *g, enum engine_report_type kind,
-                            enum resource_type_id resource, const char *text)
+void engine_send_report(struct resource_group *g, enum engine_report_type kind,
+                        enum resource_type_id resource, const char *text)
 {
-        struct engine *e = user;
+        const struct engine *e = g->engine;
         struct engine_report report = {.type = kind,
                                        .group = find_group_index(e, g),
                                        .epoch = g->epoch,
@@ -64,7 +64,26 @@ static void on_group_report(void *user, struct resource_group *g, enum engine_re
                 e->context.setup.on_report(e->context.setup.user, &report);
 }
 
-static const char *resource_status_detail(const struct resource *r);
+/* Returns the detail text for the status of a resource. Some types have more to show than their last event,
+ * such as which host has verified an address or conflicts with it, or why clients cannot reach a director's
+ * servers. */
+static const char *resource_status_detail(const struct resource *r)
+{
+        struct address *a = resource_get_address(r);
+        struct director *d = resource_get_director(r);
+        const struct replica_view *copy = resource_get_replica_view(r);
+        const char *detail = r->ops->status_detail ? r->ops->status_detail(r) : NULL;
+
+        if (resource_independent_failure(r))
+                return resource_independent_failure(r);
+        if (r->config.stopped && r->state == RESOURCE_STOPPED && !r->stray)
+                return ENGINE_KEPT_STOPPED_TEXT;
+        if (detail)
+                return detail;
+        if (d && director_is_active(d) && director_error_text(d)[0])
+                return director_error_text(d);
+        return a ? address_status_text(a) : copy && copy->has_report ? copy->status.text : r->text;
+}
 
 static void report_ineligible_resources(void *user)
 {
@@ -74,9 +93,9 @@ static void report_ineligible_resources(void *user)
                 for (size_t j = 0; j < e->group[i]->count; j++) {
                         const struct resource *r = e->group[i]->resource[j];
                         if (r->ineligible && !config_resource_is_independent(&r->config))
-                                on_group_report(e, e->group[i], ENGINE_INELIGIBLE, RESOURCE_NONE,
-                                                resource_get_address(r) ? resource_status_detail(r)
-                                                                        : r->config.name);
+                                engine_send_report(e->group[i], ENGINE_INELIGIBLE, RESOURCE_NONE,
+                                                   resource_get_address(r) ? resource_status_detail(r)
+                                                                           : r->config.name);
                 }
 }
 
@@ -95,8 +114,7 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
         if (!e->deferred_report_timer)
                 error = -ENOMEM;
         for (size_t i = 0; i < setup->config->group_count && !error; i++) {
-                error = resource_group_new(&e->context, &setup->config->group[i], on_group_report, e,
-                                           &e->group[i]);
+                error = resource_group_new(&e->context, &setup->config->group[i], e, &e->group[i]);
                 if (!error)
                         e->group_count++;
         }
@@ -131,37 +149,20 @@ void engine_free(struct engine *e)
         free(e);
 }
 
-static struct resource_group *group_at(const struct engine *e, int group)
+struct resource_group *engine_group(const struct engine *e, int group)
 {
         assert(group >= 0 && (size_t)group < e->group_count);
         return e->group[group];
 }
 
-void engine_start_group(struct engine *e, int group, struct engine_epoch epoch, enum engine_start_scope part,
-                        bool probe)
-{
-        resource_group_start(group_at(e, group), epoch, part, probe);
-}
-
-void engine_stop_group(struct engine *e, int group)
-{
-        resource_group_stop(group_at(e, group));
-}
-
 void engine_adopt_group(struct engine *e, int group, struct engine_epoch epoch)
 {
-        resource_group_adopt(group_at(e, group), epoch);
-}
-
-void engine_migrate_group(struct engine *e, int group, struct engine_epoch epoch,
-                          enum engine_migration_step step, const char *peer)
-{
-        resource_group_migrate(group_at(e, group), epoch, step, peer);
+        resource_group_adopt(engine_group(e, group), epoch);
 }
 
 void engine_forbid_start(struct engine *e, int group, bool forbidden)
 {
-        group_at(e, group)->start_forbidden = forbidden;
+        engine_group(e, group)->start_forbidden = forbidden;
 }
 
 void engine_renew_lease(struct engine *e, instant lease_end)
@@ -171,34 +172,19 @@ void engine_renew_lease(struct engine *e, instant lease_end)
                 resource_group_renew_lease(e->group[i]);
 }
 
-void engine_freeze_group(struct engine *e, int group)
-{
-        resource_group_freeze(group_at(e, group));
-}
-
-void engine_keep_connections(struct engine *e, int group, span time)
-{
-        resource_group_keep_connections(group_at(e, group), time);
-}
-
 uint32_t engine_kept_connections(struct engine *e, int group)
 {
-        return resource_group_kept_connections(group_at(e, group));
+        return resource_group_kept_connections(engine_group(e, group));
 }
 
 void engine_enable_early_release(struct engine *e, int group)
 {
-        group_at(e, group)->release_early = true;
+        engine_group(e, group)->release_early = true;
 }
 
 void engine_on_lease_expired(struct engine *e, int group)
 {
-        resource_group_on_lease_expired(group_at(e, group));
-}
-
-bool engine_on_check_failed(struct engine *e, int group, const char *text, bool restart, bool keep)
-{
-        return resource_group_on_check_failed(group_at(e, group), text, restart, keep);
+        resource_group_on_lease_expired(engine_group(e, group));
 }
 
 void engine_set_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted)
@@ -225,17 +211,17 @@ void engine_set_maintenance(struct engine *e, bool on)
 
 bool engine_in_maintenance(const struct engine *e, int group)
 {
-        return group_maintenance_defers_recovery(group_at(e, group), 0);
+        return group_maintenance_defers_recovery(engine_group(e, group), 0);
 }
 
 void engine_start_address_probes(struct engine *e, int group)
 {
-        resource_group_prepare_start(group_at(e, group));
+        resource_group_prepare_start(engine_group(e, group));
 }
 
 void engine_cancel_address_probes(struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++) {
                 struct address *a = resource_get_address(g->resource[i]);
@@ -249,7 +235,7 @@ void engine_cancel_address_probes(struct engine *e, int group)
  * so that later calls skip the loop. */
 void engine_set_standby_readiness(struct engine *e, int group, bool ready, bool held)
 {
-        struct resource_group *g = group_at(e, group);
+        struct resource_group *g = engine_group(e, group);
 
         if (g->has_no_ready_op)
                 return;
@@ -278,7 +264,7 @@ static bool are_data_users_stopping(const struct resource_group *g)
 void engine_set_replication(struct engine *e, int group, const struct replication_instructions *instructions,
                             bool shut_down)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         if (!instructions && group_in_maintenance(g))
                 /* A reload has removed this node from the group. Its replica must not be shut down until
@@ -292,7 +278,7 @@ void engine_set_replication(struct engine *e, int group, const struct replicatio
 
 void engine_set_replica_placement(struct engine *e, int group, const struct replica_placement *placement)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++)
                 resource_set_replica_placement(g->resource[i], placement);
@@ -300,7 +286,7 @@ void engine_set_replica_placement(struct engine *e, int group, const struct repl
 
 void engine_set_group_owner(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ops->set_owner)
@@ -309,7 +295,7 @@ void engine_set_group_owner(struct engine *e, int group, int owner, struct engin
 
 const struct replica_view *engine_get_replica_view(const struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++)
                 if (resource_get_replica_view(g->resource[i]))
@@ -336,7 +322,7 @@ bool engine_is_stopping(const struct engine *e)
 
 void engine_announce_addresses(struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ops->announce && g->resource[i]->state == RESOURCE_STARTED)
@@ -368,8 +354,7 @@ static int build_group_list(struct engine *e, const struct config *config, struc
                 ret_list[i] = take_group_by_name(old, e->group_count, config->group[i].name);
                 ret_fresh[i] = !ret_list[i];
                 if (ret_fresh[i])
-                        error = resource_group_new(&e->context, &config->group[i], on_group_report, e,
-                                                   &ret_list[i]);
+                        error = resource_group_new(&e->context, &config->group[i], e, &ret_list[i]);
                 if (!error)
                         continue;
                 for (size_t j = 0; j < i; j++)
@@ -471,30 +456,9 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
 
 size_t engine_resource_count(const struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         return g->reload_queued ? e->context.setup.config->group[group].resource_count : g->count;
-}
-
-/* Returns the detail text for the status of a resource. Some types have more to show than their last event,
- * such as which host has verified an address or conflicts with it, or why clients cannot reach a director's
- * servers. */
-static const char *resource_status_detail(const struct resource *r)
-{
-        struct address *a = resource_get_address(r);
-        struct director *d = resource_get_director(r);
-        const struct replica_view *copy = resource_get_replica_view(r);
-        const char *detail = r->ops->status_detail ? r->ops->status_detail(r) : NULL;
-
-        if (resource_independent_failure(r))
-                return resource_independent_failure(r);
-        if (r->config.stopped && r->state == RESOURCE_STOPPED && !r->stray)
-                return ENGINE_KEPT_STOPPED_TEXT;
-        if (detail)
-                return detail;
-        if (d && director_is_active(d) && director_error_text(d)[0])
-                return director_error_text(d);
-        return a ? address_status_text(a) : copy && copy->has_report ? copy->status.text : r->text;
 }
 
 static const struct resource *find_resource(const struct resource_group *g,
@@ -510,7 +474,7 @@ static const struct resource *find_resource(const struct resource_group *g,
 
 struct engine_resource_view engine_get_resource_view(const struct engine *e, int group, size_t i)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
         const struct config_resource *config =
                 g->reload_queued ? &e->context.setup.config->group[group].resource[i] : NULL;
         const struct resource *r = config ? find_resource(g, config) : g->resource[i];
@@ -547,7 +511,7 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
 
 struct director *engine_get_director(const struct engine *e, int group, size_t i)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t j = 0; j < g->count; j++) {
                 struct director *d = resource_get_director(g->resource[j]);
@@ -557,14 +521,9 @@ struct director *engine_get_director(const struct engine *e, int group, size_t i
         return NULL;
 }
 
-const char *engine_restart_resource(struct engine *e, int group, size_t resource)
-{
-        return resource_group_restart_resource(group_at(e, group), resource);
-}
-
 bool engine_is_restarting(const struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         return g->was_fully_started && (g->recovering || g->reloading);
 }
@@ -573,7 +532,7 @@ bool engine_is_restarting(const struct engine *e, int group)
  * timeout says the same of any program. A warm one holds no exclusive data. */
 void engine_on_hang(struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
         bool is_on_disk = false;
 
         for (size_t i = 0; i < g->count; i++) {
@@ -588,7 +547,7 @@ void engine_on_hang(struct engine *e, int group)
 
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
@@ -602,7 +561,7 @@ bool engine_restart_explains_failure(const struct engine *e, int group, instant 
 
 bool engine_lacks_usable_data(const struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
@@ -619,7 +578,7 @@ bool engine_lacks_usable_data(const struct engine *e, int group)
 
 struct engine_interfaces engine_get_interfaces(const struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
         struct engine_interfaces found = {0};
 
         for (size_t i = 0; i < g->count; i++) {
@@ -639,19 +598,14 @@ struct engine_interfaces engine_get_interfaces(const struct engine *e, int group
         return found;
 }
 
-void engine_allow_partial_start(struct engine *e, int group, bool allowed)
-{
-        resource_group_allow_partial_start(group_at(e, group), allowed);
-}
-
 void engine_forbid_restarts(struct engine *e, int group, bool forbidden)
 {
-        group_at(e, group)->restarts_forbidden = forbidden;
+        engine_group(e, group)->restarts_forbidden = forbidden;
 }
 
 enum engine_progress engine_get_progress(const struct engine *e, int group)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->stop_queue_count > 0)
                 return ENGINE_PROGRESS_NOT_UP;
@@ -673,7 +627,7 @@ void engine_report_problems(struct engine *e, const struct problem_sink *to)
 
 struct address *engine_get_address(const struct engine *e, int group, size_t i)
 {
-        const struct resource_group *g = group_at(e, group);
+        const struct resource_group *g = engine_group(e, group);
 
         for (size_t j = 0; j < g->count; j++) {
                 struct address *a = resource_get_address(g->resource[j]);

@@ -22,8 +22,10 @@ uint32_t resource_group_kept_connections(const struct resource_group *g)
         return count;
 }
 
-void resource_group_keep_connections(struct resource_group *g, span time)
+void engine_keep_connections(struct engine *e, int group, span time)
 {
+        struct resource_group *g = engine_group(e, group);
+
         g->keep_until = time.us ? instant_add(instant_now(), time) : INSTANT_LONG_AGO;
         for (size_t i = 0; time.us == 0 && i < g->count; i++)
                 if (kept_connections(g->resource[i]))

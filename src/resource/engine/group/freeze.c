@@ -55,8 +55,9 @@ static bool can_freeze(const struct resource *r)
         return method == FREEZE_BY_STOP || (method != FREEZE_IMPOSSIBLE && r->state == RESOURCE_STARTED);
 }
 
-void resource_group_freeze(struct resource_group *g)
+void engine_freeze_group(struct engine *e, int group)
 {
+        struct resource_group *g = engine_group(e, group);
         bool possible = g->state == GROUP_UP && !g->reload_queued;
 
         for (size_t i = 0; i < g->count; i++)

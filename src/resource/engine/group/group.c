@@ -108,12 +108,12 @@ void group_set_state(struct resource_group *g, enum group_state state)
 
 void group_send_report(struct resource_group *g, enum engine_report_type kind, const char *text)
 {
-        g->on_report(g->user, g, kind, RESOURCE_NONE, text);
+        engine_send_report(g, kind, RESOURCE_NONE, text);
 }
 
 void group_report_info(struct resource_group *g, enum resource_type_id resource, const char *text)
 {
-        g->on_report(g->user, g, ENGINE_INFO, resource, text);
+        engine_send_report(g, ENGINE_INFO, resource, text);
 }
 
 /* ---- Queries about the resource list ---- */
@@ -609,7 +609,7 @@ int group_apply_restart_policy(struct resource_group *g, const struct config_gro
 }
 
 int resource_group_new(struct resource_context *world, const struct config_group *config,
-                       group_report_fn *on_report, void *user, struct resource_group **ret_group)
+                       struct engine *engine, struct resource_group **ret_group)
 {
         struct resource_group *g = calloc(1, sizeof(*g));
         int error;
@@ -619,8 +619,7 @@ int resource_group_new(struct resource_context *world, const struct config_group
         g->context = world;
         g->next = world->groups;
         world->groups = g;
-        g->on_report = on_report;
-        g->user = user;
+        g->engine = engine;
         text_copy(g->name, sizeof(g->name), config->name);
         g->retry_timer = loop_timer_new(world->setup.loop, group_on_retry_timer, g);
         g->step_timer = loop_timer_new(world->setup.loop, group_on_step_timer, g);
@@ -666,9 +665,11 @@ void resource_group_free(struct resource_group *g)
         free(g);
 }
 
-void resource_group_start(struct resource_group *g, struct engine_epoch epoch, enum engine_start_scope part,
-                          bool probe)
+void engine_start_group(struct engine *e, int group, struct engine_epoch epoch, enum engine_start_scope part,
+                        bool probe)
 {
+        struct resource_group *g = engine_group(e, group);
+
         g->epoch = epoch;
         if (part == ENGINE_START_WARM && g->start_scope == ENGINE_START_ALL &&
             (group_is_coming_up(g) || g->state == GROUP_UP)) {
@@ -719,8 +720,10 @@ void resource_group_start(struct resource_group *g, struct engine_epoch epoch, e
         group_run_state_machine(g);
 }
 
-void resource_group_stop(struct resource_group *g)
+void engine_stop_group(struct engine *e, int group)
 {
+        struct resource_group *g = engine_group(e, group);
+
         g->start_after_stop = false;
         group_migration_cancel(g);
         if (g->state != GROUP_STOPPING) {

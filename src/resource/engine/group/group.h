@@ -12,24 +12,13 @@
 
 struct resource_group;
 
-/* Receives the group's reports. `resource` has the same meaning as in struct engine_report. */
-typedef void group_report_fn(void *user, struct resource_group *g, enum engine_report_type kind,
-                             enum resource_type_id resource, const char *text);
-
 int resource_group_new(struct resource_context *world, const struct config_group *config,
-                       group_report_fn *on_report, void *user, struct resource_group **ret_group);
+                       struct engine *engine, struct resource_group **ret_group);
 /* Frees the group, and leaves its resources running. Must not be called from a report callback. */
 void resource_group_free(struct resource_group *g);
 
-void resource_group_start(struct resource_group *g, struct engine_epoch epoch, enum engine_start_scope part,
-                          bool probe);
-void resource_group_stop(struct resource_group *g);
-void resource_group_freeze(struct resource_group *g);
-void resource_group_keep_connections(struct resource_group *g, span time);
 uint32_t resource_group_kept_connections(const struct resource_group *g);
-void resource_group_allow_partial_start(struct resource_group *g, bool allowed);
 void resource_group_adopt(struct resource_group *g, struct engine_epoch epoch);
-bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool restart, bool keep);
 void resource_group_renew_lease(struct resource_group *g);
 void resource_group_on_lease_expired(struct resource_group *g);
 /* Begins the work that can precede the start, such as duplicate address probes. */
@@ -56,14 +45,8 @@ void resource_group_teardown(struct resource_group *g);
  * restarted (reload.c). Returns 0, or a negative errno if nothing was changed because of an error. */
 int resource_group_reload(struct resource_group *g, const struct config_group *config);
 
-/* See engine_migrate_group(). */
-void resource_group_migrate(struct resource_group *g, struct engine_epoch epoch,
-                            enum engine_migration_step step, const char *peer);
 /* Returns the state that the status shows for a resource that is being migrated, or NULL. */
 const char *resource_group_migration_state(const struct resource_group *g);
-
-/* See engine_restart_resource(). */
-const char *resource_group_restart_resource(struct resource_group *g, size_t index);
 
 /* Returns true if a reload from `a` to `b` would start or stop a resource. */
 bool group_resources_differ(const struct config_group *a, const struct config_group *b);

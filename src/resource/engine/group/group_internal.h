@@ -40,6 +40,7 @@ struct queued_stop {
 
 struct resource_group {
         struct resource_group *next; /* The next group in context->groups. */
+        struct engine *engine;
         struct resource_context *context;
         char name[NAME_SIZE];
         size_t count;
@@ -144,9 +145,13 @@ struct resource_group {
         unsigned nonlocal_bind;
 
         bool stepping, step_again;
-        group_report_fn *on_report;
-        void *user;
 };
+
+/* Defined in engine.c. The files of this directory implement some functions of engine.h themselves. */
+struct resource_group *engine_group(const struct engine *e, int group);
+/* Passes a report to haven-core. `resource` has the same meaning as in struct engine_report. */
+void engine_send_report(struct resource_group *g, enum engine_report_type kind,
+                        enum resource_type_id resource, const char *text);
 
 /* Changes `state`. No other code may assign that field. */
 void group_set_state(struct resource_group *g, enum group_state state);

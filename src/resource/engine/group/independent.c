@@ -60,7 +60,7 @@ static void record_failure(struct resource_group *g, struct resource *r, const c
         if (!first)
                 return;
         text_format(text, sizeof(text), "%s; the rest of the group keeps running", message);
-        g->on_report(g->user, g, ENGINE_INDEPENDENT_FAILED, r->config.kind, text);
+        engine_send_report(g, ENGINE_INDEPENDENT_FAILED, r->config.kind, text);
 }
 
 bool group_on_independent_event(struct resource_group *g, struct resource *r, enum resource_event event,
@@ -130,8 +130,10 @@ static bool may_start(struct resource_group *g, struct resource *r)
         return true;
 }
 
-void resource_group_allow_partial_start(struct resource_group *g, bool allowed)
+void engine_allow_partial_start(struct engine *e, int group, bool allowed)
 {
+        struct resource_group *g = engine_group(e, group);
+
         if (allowed && !g->allows_partial_start && g->state == GROUP_STARTING)
                 loop_timer_set_soon(g->step_timer);
         g->allows_partial_start = allowed;

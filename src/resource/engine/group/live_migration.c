@@ -238,9 +238,10 @@ void group_migration_free(struct group_migration *m)
         free(m);
 }
 
-void resource_group_migrate(struct resource_group *g, struct engine_epoch epoch,
-                            enum engine_migration_step step, const char *peer)
+void engine_migrate_group(struct engine *e, int group, struct engine_epoch epoch,
+                          enum engine_migration_step step, const char *peer)
 {
+        struct resource_group *g = engine_group(e, group);
         struct group_migration *m = g->migration;
 
         if (step == ENGINE_MIGRATE_ABORT && m->active) {

@@ -333,8 +333,10 @@ bool group_waits_for_dependency_reload(const struct resource_group *g)
 
 /* ---- `haven restart`, which uses the same order ---- */
 
-const char *resource_group_restart_resource(struct resource_group *g, size_t index)
+const char *engine_restart_resource(struct engine *e, int group, size_t index)
 {
+        struct resource_group *g = engine_group(e, group);
+
         if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->start_forbidden)
                 return "its group is starting, stopping or has failed; see 'haven status'";
         if (group_maintenance_blocks_restart(g))

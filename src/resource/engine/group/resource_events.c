@@ -292,8 +292,10 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
         group_run_state_machine(g);
 }
 
-bool resource_group_on_check_failed(struct resource_group *g, const char *text, bool restart, bool keep)
+bool engine_on_check_failed(struct engine *e, int group, const char *text, bool restart, bool keep)
 {
+        struct resource_group *g = engine_group(e, group);
+
         /* The check might test the resource that the operator keeps stopped. */
         if (group_maintenance_defers_recovery(g, 0) || group_lacks_needed_resource(g))
                 return false;
