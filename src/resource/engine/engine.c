@@ -7,7 +7,6 @@
 #include "config/resource/ocf.h"
 #include "resource/director/director.h"
 #include "resource/engine/group/group_internal.h"
-#include "resource/engine/nonlocal_bind.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/types/address/bgp_daemon.h"
 #include "resource/types/database/data_helper.h"

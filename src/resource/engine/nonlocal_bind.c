@@ -1,17 +1,23 @@
-/* Enables and restores the sysctls ip_nonlocal_bind. A file in the run directory records that haven has
+/* Lets a service bind to a virtual IP that its group adds only after the service has started.
+ *
+ * The sysctl ip_nonlocal_bind is enabled only while such a group is starting, because it affects every
+ * program on the machine. A socket that is already bound stays bound when the sysctl is disabled again.
+ *
+ * A file in the run directory records that haven has
  * enabled one, so that haven never disables a sysctl that the administrator has set. */
-#include "resource/engine/nonlocal_bind.h"
+#include "resource/engine/group/group_internal.h"
 
 #include "base/file.h"
 #include "base/log.h"
 #include "base/path.h"
 #include "base/text.h"
-#include "resource/engine/group/group_internal.h"
 
 #include <fcntl.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
+
+#define MARKER_PATH(context, family) PATH_FORMAT("%s/nonlocal-bind.%s", (context)->setup.run_dir, family)
 
 /* The address families as they appear in sysctl paths. In a bit mask of families, bit i stands for
  * family_names[i]. */
@@ -41,13 +47,6 @@ static unsigned families_needing_nonlocal_bind(const struct resource_group *g)
         return needed;
 }
 
-static const char *marker_file_path(const struct resource_context *context, const char *family,
-                                    char path[static PATH_MAX])
-{
-        text_format(path, PATH_MAX, "%s/nonlocal-bind.%s", context->setup.run_dir, family);
-        return path;
-}
-
 /* Writes `digit` to the ip_nonlocal_bind sysctl of an address family. Returns 0 or a negative errno. */
 static int write_sysctl(const char *family, const char *digit)
 {
@@ -62,11 +61,11 @@ static bool is_sysctl_disabled(const char *family)
 static void enable_sysctl(const struct resource_context *context, const char *family)
 {
         static bool warned;
-        char path[PATH_MAX];
+        const char *path = MARKER_PATH(context, family);
 
         if (!is_sysctl_disabled(family))
                 return;
-        int error = file_write_text(marker_file_path(context, family, path), "", 0600);
+        int error = file_write_text(path, "", 0600);
         if (!error)
                 error = write_sysctl(family, "1");
         if (!error)
@@ -82,9 +81,9 @@ static void enable_sysctl(const struct resource_context *context, const char *fa
 
 static void restore_sysctl(const struct resource_context *context, const char *family)
 {
-        char path[PATH_MAX];
+        const char *path = MARKER_PATH(context, family);
 
-        if (access(marker_file_path(context, family, path), F_OK) == 0 && write_sysctl(family, "0") == 0)
+        if (access(path, F_OK) == 0 && write_sysctl(family, "0") == 0)
                 unlink(path);
 }
 

@@ -293,13 +293,12 @@ static bool check_systemd_unit_program(struct prerequisites_probe *p, const char
         static const char *const directories[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                                   "/usr/bin",        "/sbin",          "/bin"};
         const struct account systemd = {.has_unknown_path = true};
-        char path[PATH_MAX];
         struct path_lookup l;
 
         if (name[0] == '/')
                 return check_program(p, &systemd, name);
         for (size_t i = 0; i < ARRAY_SIZE(directories); i++) {
-                text_format(path, sizeof(path), "%s/%s", directories[i], name);
+                const char *path = PATH_FORMAT("%s/%s", directories[i], name);
                 find_executable(p, &systemd, path, &l);
                 if (!l.error)
                         return check_program(p, &systemd, path);

@@ -23,8 +23,6 @@ static struct program_resource *as_program_resource(struct resource *r)
         return (struct program_resource *)r;
 }
 
-static void on_delay_timer(void *user);
-
 bool program_find_helper(const struct engine_setup *setup, const char *name,
                          char path[static PROGRAM_PATH_SIZE])
 {
@@ -35,16 +33,6 @@ bool program_find_helper(const struct engine_setup *setup, const char *name,
         int length = snprintf(path, PROGRAM_PATH_SIZE, "%.*s/%s", (int)(end - setup->guard_path),
                               setup->guard_path, name);
         return length < PROGRAM_PATH_SIZE && access(path, X_OK) == 0;
-}
-
-int program_init(struct program_resource *p, const struct program_ops *how)
-{
-        const struct engine_setup *setup = &p->r.context->setup;
-
-        p->ops = how;
-        resource_cgroup_path(setup->cgroup_root, p->r.group, p->r.config.name, p->cgroup);
-        p->delay_timer = loop_timer_new(setup->loop, on_delay_timer, p);
-        return p->delay_timer ? 0 : -ENOMEM;
 }
 
 void program_destroy(struct resource *r)
@@ -82,9 +70,7 @@ int program_run_action(struct program_resource *p, enum program_step step, enum 
                                       .timeout = ends ? SPAN_ZERO : p->ops->timeout(p, action)};
 
         if (want.cgroup[0] && resource_cgroup_create(want.cgroup) != 0)
-                p->cgroup[0] =
-                        /* Continue without a cgroup. haven then cannot kill the daemons of the resource. */
-                        '\0';
+                p->cgroup[0] = '\0'; /* Continue without a cgroup; haven then cannot kill the daemons. */
         p->step = step;
         int error = p->ops->run_action(p, action, &want);
         if (error)
@@ -438,4 +424,14 @@ static void on_delay_timer(void *user)
                 if (!p->ops->reload || !p->ops->reload(p))
                         run_health_check(p);
         }
+}
+
+int program_init(struct program_resource *p, const struct program_ops *how)
+{
+        const struct engine_setup *setup = &p->r.context->setup;
+
+        p->ops = how;
+        resource_cgroup_path(setup->cgroup_root, p->r.group, p->r.config.name, p->cgroup);
+        p->delay_timer = loop_timer_new(setup->loop, on_delay_timer, p);
+        return p->delay_timer ? 0 : -ENOMEM;
 }

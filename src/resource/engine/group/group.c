@@ -8,7 +8,6 @@
 #include "config/resource/freeze.h"
 #include "config/resource/ocf.h"
 #include "config/validate/validate.h"
-#include "resource/engine/nonlocal_bind.h"
 #include "resource/engine/prerequisites.h"
 
 #include <assert.h>
@@ -421,7 +420,6 @@ static bool step_starting(struct resource_group *g)
         return true;
 }
 
-/* The callbacks of the timers `retry_timer` and `step_timer`. */
 static void group_on_retry_timer(void *user)
 {
         struct resource_group *g = user;

@@ -180,6 +180,9 @@ void group_schedule_poll(struct resource_group *g);
  * reload has nothing left to do, so that the caller can continue with its own step. Otherwise returns true,
  * and the caller must return `*ret_more`, which says whether another step should follow immediately. */
 bool group_step_stop_queue(struct resource_group *g, bool *ret_more);
+bool group_is_queued_for_stop(const struct resource_group *g, const struct resource *r);
+/* Returns the index of `r` in the list, or `count`. */
+size_t resource_list_find(struct resource *const *list, size_t count, const struct resource *r);
 /* Returns true if a reload of this group has to wait until its dependent groups have stopped. If a dependent
  * group cannot be stopped, the function sets `reload_postponed`. If this group is then no longer fully
  * running (`untouched_by_reload` is false), the function also sets `start_abandoned`. */
@@ -229,6 +232,13 @@ void group_on_independent_timer(void *user);
 void resource_reset_retries(struct resource *r);
 /* Returns true if `r` has failed, and a problem was raised. */
 bool resource_raise_independent_problem(const struct resource *r, const struct problem_sink *to);
+
+/* Defined in ../nonlocal_bind.c. */
+/* Enables the ip_nonlocal_bind sysctls if this group needs them now, and restores them once no group does.
+ * `ending` means that the group is about to be freed. */
+void nonlocal_bind_update(struct resource_group *g, bool ending);
+/* Disables the ip_nonlocal_bind sysctls if an earlier haven-core had enabled them and then crashed. */
+void nonlocal_bind_reset_after_crash(const struct resource_context *context);
 
 /* Defined in storage.c. */
 /* Returns true if `r` keeps running while the resources before it restart. Removing an address would not help,

@@ -81,7 +81,7 @@ static int build_resource_list(struct resource_group *g, const struct config_gro
 
 /* ---- Order within the group ---- */
 
-static size_t find_resource_index(struct resource *const *list, size_t count, const struct resource *r)
+size_t resource_list_find(struct resource *const *list, size_t count, const struct resource *r)
 {
         size_t i = 0;
 
@@ -116,14 +116,14 @@ static bool depends_on(const struct resource *later, const struct resource *earl
 static bool must_restart_for_dependency(const struct resource_group *g, struct resource *const *list,
                                         size_t i, const bool *restarts)
 {
-        size_t was = find_resource_index(g->resource, g->count, list[i]);
+        size_t was = resource_list_find(g->resource, g->count, list[i]);
 
         for (size_t k = 0; k < i; k++)
                 if (depends_on(list[i], list[k]) &&
-                    (restarts[k] || find_resource_index(g->resource, was, list[k]) == was))
+                    (restarts[k] || resource_list_find(g->resource, was, list[k]) == was))
                         return true;
         for (size_t k = 0; k < was; k++)
-                if (depends_on(list[i], g->resource[k]) && find_resource_index(list, i, g->resource[k]) == i)
+                if (depends_on(list[i], g->resource[k]) && resource_list_find(list, i, g->resource[k]) == i)
                         return true;
         return false;
 }
@@ -147,7 +147,7 @@ static bool replace_resource_list(struct resource_group *g, struct resource **li
         }
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
-                size_t at = find_resource_index(list, count, r);
+                size_t at = resource_list_find(list, count, r);
                 bool kept = at < count;
                 if (kept && !restarts[at])
                         continue;
@@ -208,7 +208,7 @@ bool group_maintenance_blocks_restart(const struct resource_group *g)
         return false;
 }
 
-static bool is_queued_for_stop(const struct resource_group *g, const struct resource *r)
+bool group_is_queued_for_stop(const struct resource_group *g, const struct resource *r)
 {
         for (size_t i = 0; i < g->stop_queue_count; i++)
                 if (g->stop_queue[i].resource == r)
@@ -224,7 +224,7 @@ static void queue_for_restart(struct resource_group *g)
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
                 if (is_address(r) || resource_type_of(&r->config)->is_replicated ||
-                    !group_resource_needs_stop(r, false) || is_queued_for_stop(g, r))
+                    !group_resource_needs_stop(r, false) || group_is_queued_for_stop(g, r))
                         continue;
                 memmove(g->stop_queue + 1, g->stop_queue, g->stop_queue_count++ * sizeof(g->stop_queue[0]));
                 g->stop_queue[0] = (struct queued_stop){r, true};

@@ -9,15 +9,6 @@
 #define HOLD_DELAY_MIN span_s(1)
 #define HOLD_DELAY_MAX span_s(10)
 
-static size_t find_resource_index(const struct resource_group *g, const struct resource *r)
-{
-        size_t i = 0;
-
-        while (i < g->count && g->resource[i] != r)
-                i++;
-        return i;
-}
-
 bool group_is_ineligible(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
@@ -121,12 +112,11 @@ static void begin_recovery(struct resource_group *g, size_t from, bool permanent
 
 static void on_resource_failed(struct resource_group *g, struct resource *r, bool permanent)
 {
-        size_t i = find_resource_index(g, r);
+        size_t i = resource_list_find(g->resource, g->count, r);
 
         g->untouched_by_reload = false;
-        for (size_t k = 0; k < g->stop_queue_count; k++)
-                if (g->stop_queue[k].resource == r)
-                        return; /* A reload is about to stop this resource anyway. */
+        if (group_is_queued_for_stop(g, r))
+                return; /* A reload is about to stop this resource anyway. */
         if (g->state == GROUP_UP && !g->held && group_maintenance_defers_recovery(g, i)) {
                 char message[sizeof(g->reason) + 64];
                 text_format(message, sizeof(message), "%s; not recovering it during maintenance", g->reason);
