@@ -21,7 +21,6 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 /* Replaces an invalid configuration file with the last configuration that was in effect. A missing file is not

@@ -4,6 +4,7 @@
 #include "daemon/core/core.h"
 
 #include "base/log.h"
+#include "base/system/liveness.h"
 #include "base/text.h"
 #include "cluster/groups/detach.h"
 #include "cluster/groups/maintenance.h"
@@ -14,7 +15,6 @@
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
-#include "resource/engine/exec/cgroup.h"
 
 #include <assert.h>
 #include <string.h>

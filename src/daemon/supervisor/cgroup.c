@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fts.h>
-#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -12,8 +12,6 @@
 #include "base/path.h"
 #include "base/text.h"
 
-#include <fcntl.h>
-#include <limits.h>
 #include <string.h>
 #include <unistd.h>
 

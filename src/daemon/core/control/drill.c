@@ -9,7 +9,6 @@
 
 #include "base/bytes.h"
 #include "base/duration.h"
-#include "base/parse.h"
 #include "base/text.h"
 #include "daemon/core/control/outage.h"
 #include "daemon/core/group/health.h"

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 /* Number of attempts to move a process into a cgroup. An attempt can fail because another `haven run` or
  * `haven lock` exits at the same moment and removes the empty parent cgroup. */

@@ -6,7 +6,6 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
-#include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/director/director.h"
 

@@ -3,7 +3,6 @@
 #include "daemon/core/problems/problems.h"
 
 #include "base/problem/types.h"
-#include "base/text.h"
 #include "cluster/arbiter/fence_limit.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"

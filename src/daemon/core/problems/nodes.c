@@ -2,7 +2,6 @@
 #include "daemon/core/problems/problems.h"
 
 #include "base/problem/types.h"
-#include "base/text.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/inspection.h"
 

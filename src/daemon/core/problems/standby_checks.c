@@ -3,7 +3,6 @@
 #include "base/parse.h"
 #include "base/problem/types.h"
 #include "base/text.h"
-#include "config/resource_type.h"
 #include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
 

@@ -13,7 +13,6 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* File in the run directory that records the receipt of a poison pill (a fencing request). It contains the
  * kernel's boot ID at that time. */
