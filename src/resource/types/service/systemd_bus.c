@@ -27,6 +27,12 @@
 #define UNIT_INTERFACE       "org.freedesktop.systemd1.Unit"
 #define PROPERTIES_INTERFACE "org.freedesktop.DBus.Properties"
 
+/* Calls a method of systemd's manager. The further arguments are those of sd_bus_call_method_async(3), beginning with
+ * the method's name. */
+#define CALL_MANAGER(b, slot, ...)                                                                           \
+        (b)->lib.sd_bus_call_method_async((b)->bus, slot, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, \
+                                          __VA_ARGS__)
+
 struct systemd_bus {
         uv_loop_t *loop;
         struct libsystemd lib;
@@ -204,8 +210,7 @@ static int subscribe_to_manager(struct systemd_bus *b)
 
         if (r < 0)
                 return r;
-        return b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                               MANAGER_INTERFACE, "Subscribe", NULL, NULL, NULL);
+        return CALL_MANAGER(b, NULL, "Subscribe", NULL, NULL, NULL);
 }
 
 /* Calls `on_reconnected` for every unit. A callback may free units. */
@@ -610,9 +615,7 @@ static void query_system_state(struct systemd_bus *b)
 /* Clears the unit's failure, and the count of starts that StartLimitBurst= limits. */
 static int reset_unit_failure(struct systemd_unit *u)
 {
-        return u->b->lib.sd_bus_call_method_async(u->b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                  MANAGER_INTERFACE, "ResetFailedUnit", NULL, NULL, "s",
-                                                  u->name);
+        return CALL_MANAGER(u->b, NULL, "ResetFailedUnit", NULL, NULL, "s", u->name);
 }
 
 int systemd_unit_query_state(struct systemd_unit *u)
@@ -633,9 +636,7 @@ int systemd_unit_query_state(struct systemd_unit *u)
                 r = query_property(u, &u->timestamp_query, "ActiveEnterTimestampMonotonic",
                                    on_timestamp_reply);
         if (r >= 0)
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->state_query, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                    MANAGER_INTERFACE, "ListUnitsByNames", on_state_reply, u,
-                                                    "as", 1, u->name);
+                r = CALL_MANAGER(b, &u->state_query, "ListUnitsByNames", on_state_reply, u, "as", 1, u->name);
         return handle_send_result(b, r);
 }
 
@@ -653,10 +654,8 @@ int systemd_unit_query_load_state(struct systemd_unit *u)
                 systemd_bus_notify_reconnected(b);
         }
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
-        return handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, SYSTEMD_BUS_NAME,
-                                                                     MANAGER_PATH, MANAGER_INTERFACE,
-                                                                     "ListUnitsByNames", on_load_state, u,
-                                                                     "as", 1, u->name));
+        return handle_send_result(
+                b, CALL_MANAGER(b, &u->load_query, "ListUnitsByNames", on_load_state, u, "as", 1, u->name));
 }
 
 int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order)
@@ -674,19 +673,14 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
         if (order == SYSTEMD_START)
                 reset_unit_failure(u);
         if (order == SYSTEMD_KILL)
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                    MANAGER_INTERFACE, "KillUnit", on_command_reply, u, "ssi",
-                                                    u->name, "all", (int32_t)SIGKILL);
+                r = CALL_MANAGER(b, &u->call, "KillUnit", on_command_reply, u, "ssi", u->name, "all",
+                                 (int32_t)SIGKILL);
         else if (order == SYSTEMD_FREEZE || order == SYSTEMD_THAW)
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                    MANAGER_INTERFACE,
-                                                    order == SYSTEMD_FREEZE ? "FreezeUnit" : "ThawUnit",
-                                                    on_command_reply, u, "s", u->name);
+                r = CALL_MANAGER(b, &u->call, order == SYSTEMD_FREEZE ? "FreezeUnit" : "ThawUnit",
+                                 on_command_reply, u, "s", u->name);
         else
-                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, SYSTEMD_BUS_NAME, MANAGER_PATH,
-                                                    MANAGER_INTERFACE,
-                                                    order == SYSTEMD_START ? "StartUnit" : "StopUnit",
-                                                    on_command_reply, u, "ss", u->name, "replace");
+                r = CALL_MANAGER(b, &u->call, order == SYSTEMD_START ? "StartUnit" : "StopUnit",
+                                 on_command_reply, u, "ss", u->name, "replace");
         return handle_send_result(b, r);
 }
 
@@ -701,9 +695,8 @@ bool systemd_bus_is_machine_stopping(const struct systemd_bus *b)
 static void stop_out_of_order(struct systemd_bus *b, const char *unit)
 {
         if (b->bus)
-                handle_send_result(b, b->lib.sd_bus_call_method_async(
-                                              b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE,
-                                              "StopUnit", NULL, NULL, "ss", unit, "ignore-dependencies"));
+                handle_send_result(
+                        b, CALL_MANAGER(b, NULL, "StopUnit", NULL, NULL, "ss", unit, "ignore-dependencies"));
 }
 
 void systemd_bus_hasten_own_stop(struct systemd_bus *b)
@@ -733,10 +726,8 @@ void systemd_unit_hasten_stop(struct systemd_unit *u)
         if (!b->bus || !b->machine_is_stopping)
                 return;
         u->dependents_query = b->lib.sd_bus_slot_unref(u->dependents_query);
-        handle_send_result(b, b->lib.sd_bus_call_method_async(b->bus, &u->dependents_query, SYSTEMD_BUS_NAME,
-                                                              MANAGER_PATH, MANAGER_INTERFACE,
-                                                              "EnqueueUnitJob", on_dependents_reply, u, "sss",
-                                                              u->name, "stop", "replace"));
+        handle_send_result(b, CALL_MANAGER(b, &u->dependents_query, "EnqueueUnitJob", on_dependents_reply, u,
+                                           "sss", u->name, "stop", "replace"));
 }
 
 static int on_shutdown_delay_unit_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
@@ -756,8 +747,7 @@ static int on_shutdown_delay_unit_reply(sd_bus_message *m, void *user, sd_bus_er
 static void format_shutdown_delay_unit_name(const struct systemd_unit *u,
                                             char name[static SHUTDOWN_DELAY_UNIT_NAME_SIZE])
 {
-        size_t length = strlen(u->name), suffix = strlen(SERVICE_SUFFIX);
-        bool service = length > suffix && !strcmp(u->name + length - suffix, SERVICE_SUFFIX);
+        bool service = strlen(u->name) > strlen(SERVICE_SUFFIX) && text_ends_with(u->name, SERVICE_SUFFIX);
 
         text_format(name, SHUTDOWN_DELAY_UNIT_NAME_SIZE, "haven-keeps-%s%s", u->name,
                     service ? "" : SERVICE_SUFFIX);
@@ -802,7 +792,6 @@ void systemd_unit_request_unload(struct systemd_unit *u)
                 return;
         /* The unit that delays the shutdown refers to this one. */
         format_shutdown_delay_unit_name(u, name);
-        b->lib.sd_bus_call_method_async(b->bus, NULL, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE,
-                                        "StopUnit", NULL, NULL, "ss", name, "replace");
+        CALL_MANAGER(b, NULL, "StopUnit", NULL, NULL, "ss", name, "replace");
         handle_send_result(b, reset_unit_failure(u));
 }
