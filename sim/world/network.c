@@ -151,13 +151,6 @@ void world_replay_packets(struct world *w)
 
 enum receive_result { RECEIVE_NEW, RECEIVE_DUPLICATE, RECEIVE_REJECTED };
 
-static int incarnation_compare(struct incarnation a, struct incarnation b)
-{
-        if (a.boot != b.boot)
-                return a.boot < b.boot ? -1 : 1;
-        return a.core == b.core ? 0 : a.core < b.core ? -1 : 1;
-}
-
 static enum receive_result update_receive_window(struct sim_receive_window *h, uint8_t link,
                                                  const struct message *m)
 {

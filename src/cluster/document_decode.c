@@ -22,15 +22,6 @@ static struct version decode_version(struct reader *r)
         return v;
 }
 
-static struct epoch decode_epoch(struct reader *r)
-{
-        struct epoch e;
-
-        e.term = reader_get_u32(r);
-        e.n = reader_get_u32(r);
-        return e;
-}
-
 static uint8_t decode_node_index(struct reader *r)
 {
         uint8_t node = reader_get_u8(r);
@@ -109,7 +100,7 @@ static void decode_unconfirmed_stops(struct reader *r, struct assignment *a)
                 struct unconfirmed_stop *unconfirmed = &a->unconfirmed[a->unconfirmed_count++];
                 unconfirmed->node = decode_node_index(r);
                 unconfirmed->boot = reader_get_u64(r);
-                unconfirmed->epoch = decode_epoch(r);
+                unconfirmed->epoch = epoch_get(r);
         }
 }
 
@@ -129,7 +120,7 @@ static void decode_group_field(enum group_field tag, struct reader *r, struct as
         case GROUP_FIELD_DISABLED: a->admin = GROUP_DISABLED; break;
         case GROUP_FIELD_FROM:
                 a->from = decode_node_index(r);
-                a->from_epoch = decode_epoch(r);
+                a->from_epoch = epoch_get(r);
                 break;
         case GROUP_FIELD_MOVE_TARGET: a->move_target = decode_node_index(r); break;
         case GROUP_FIELD_FAILED:
@@ -155,12 +146,12 @@ static void decode_group_field(enum group_field tag, struct reader *r, struct as
         case GROUP_FIELD_MIGRATION:
                 a->migration.source = decode_node_index(r);
                 a->migration.target = decode_node_index(r);
-                a->migration.source_epoch = decode_epoch(r);
-                a->migration.epoch = decode_epoch(r);
+                a->migration.source_epoch = epoch_get(r);
+                a->migration.epoch = epoch_get(r);
                 fail_unless(r, !epoch_is_none(a->migration.epoch));
                 break;
         case GROUP_FIELD_DATA_CHOICE:
-                a->data_choice = decode_epoch(r);
+                a->data_choice = epoch_get(r);
                 fail_unless(r, !epoch_is_none(a->data_choice));
                 break;
         case GROUP_FIELD_FILES_IN_DOUBT: a->files_in_doubt = true; break;
@@ -183,7 +174,7 @@ static void decode_group_entry(struct reader *r, struct document *d)
         *a = (struct assignment){.group = reader_get_u32(r), .from = NODE_NONE, .move_target = NODE_NONE};
         a->owner = decode_node_index_or_none(r);
         a->owner_boot = reader_get_u64(r);
-        a->epoch = decode_epoch(r);
+        a->epoch = epoch_get(r);
         /* Reject a group that is listed twice, because it could have two owners. */
         fail_unless(r, !document_find_group_const(d, a->group));
         d->group_count++;

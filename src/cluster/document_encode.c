@@ -19,12 +19,6 @@ static void put_unknown_fields(struct writer *w, const struct document *d, enum 
         writer_put_bytes(w, content.at, reader_remaining(&content));
 }
 
-static void put_epoch(struct writer *w, struct epoch e)
-{
-        writer_put_u32(w, e.term);
-        writer_put_u32(w, e.n);
-}
-
 static void put_duration_field(struct writer *w, uint8_t tag, span left)
 {
         uint8_t *content = writer_begin_field(w, tag);
@@ -39,7 +33,7 @@ static void put_previous_owner(struct writer *w, const struct assignment *a)
         uint8_t *content = writer_begin_field(w, GROUP_FIELD_FROM);
 
         writer_put_u8(w, a->from);
-        put_epoch(w, a->from_epoch);
+        epoch_put(w, a->from_epoch);
         writer_end_part(w, content);
 }
 
@@ -51,7 +45,7 @@ static void put_unconfirmed_stops(struct writer *w, const struct assignment *a)
         for (size_t i = 0; i < a->unconfirmed_count; i++) {
                 writer_put_u8(w, a->unconfirmed[i].node);
                 writer_put_u64(w, a->unconfirmed[i].boot);
-                put_epoch(w, a->unconfirmed[i].epoch);
+                epoch_put(w, a->unconfirmed[i].epoch);
         }
         writer_end_part(w, content);
 }
@@ -103,13 +97,13 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
                 content = writer_begin_field(w, GROUP_FIELD_MIGRATION);
                 writer_put_u8(w, a->migration.source);
                 writer_put_u8(w, a->migration.target);
-                put_epoch(w, a->migration.source_epoch);
-                put_epoch(w, a->migration.epoch);
+                epoch_put(w, a->migration.source_epoch);
+                epoch_put(w, a->migration.epoch);
                 writer_end_part(w, content);
         }
         if (!epoch_is_none(a->data_choice)) {
                 content = writer_begin_field(w, GROUP_FIELD_DATA_CHOICE);
-                put_epoch(w, a->data_choice);
+                epoch_put(w, a->data_choice);
                 writer_end_part(w, content);
         }
         if (a->files_in_doubt)
@@ -137,7 +131,7 @@ static void put_groups(struct writer *w, const struct document *d)
                 writer_put_u32(w, a->group);
                 writer_put_u8(w, a->owner);
                 writer_put_u64(w, a->owner_boot);
-                put_epoch(w, a->epoch);
+                epoch_put(w, a->epoch);
                 put_group_fields(w, a);
                 put_unknown_fields(w, d, FIELD_SCOPE_GROUP, a->group);
                 writer_end_part(w, group);

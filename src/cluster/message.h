@@ -22,6 +22,14 @@ struct incarnation {
         uint32_t core;
 };
 
+/* Returns a negative value, 0 or a positive value if `a` is older than, the same as or newer than `b`. */
+static inline int incarnation_compare(struct incarnation a, struct incarnation b)
+{
+        if (a.boot != b.boot)
+                return a.boot < b.boot ? -1 : 1;
+        return a.core < b.core ? -1 : a.core > b.core;
+}
+
 /* Names the newest message that the sender has received from the receiver. This proves that messages
  * currently pass in both directions. */
 struct message_echo {

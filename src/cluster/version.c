@@ -1,4 +1,4 @@
-/* Encodes and decodes a version of the replicated state: term u32, author u8, n u32. */
+/* Encodes and decodes the values that packets and files have in common (version.h). */
 #include "cluster/version.h"
 
 void version_put(struct writer *w, struct version v)
@@ -16,6 +16,21 @@ struct version version_get(struct reader *r)
         v.author = reader_get_u8(r);
         v.n = reader_get_u32(r);
         return v;
+}
+
+void epoch_put(struct writer *w, struct epoch e)
+{
+        writer_put_u32(w, e.term);
+        writer_put_u32(w, e.n);
+}
+
+struct epoch epoch_get(struct reader *r)
+{
+        struct epoch e;
+
+        e.term = reader_get_u32(r);
+        e.n = reader_get_u32(r);
+        return e;
 }
 
 void last_sync_set_put(struct writer *w, const struct last_sync_set *last)

@@ -1,4 +1,4 @@
-/* The nine-byte encoding of a version of the replicated state, as used in packets and in all files. */
+/* The encodings of versions, epochs and synchronous sets, as used in packets and in all files. */
 #pragma once
 
 #include "base/bytes.h"
@@ -7,6 +7,8 @@
 void version_put(struct writer *w, struct version v);
 /* Reads a version. The caller must check that `author` is a valid node index. */
 struct version version_get(struct reader *r);
+void epoch_put(struct writer *w, struct epoch e);
+struct epoch epoch_get(struct reader *r);
 void last_sync_set_put(struct writer *w, const struct last_sync_set *last);
 /* Returns false if the record is invalid. */
 bool last_sync_set_get(struct reader *r, struct last_sync_set *ret_last);

@@ -79,11 +79,9 @@ static struct witness_requester *find_or_add_requester(struct witness *w, uint32
 /* Returns whether the request is no newer than the node's last one, as is the case for a replayed request. */
 static bool is_stale_request(const struct witness_requester *a, const struct witness_request *request)
 {
-        if (request->incarnation.boot != a->incarnation.boot)
-                return request->incarnation.boot < a->incarnation.boot;
-        if (request->incarnation.core != a->incarnation.core)
-                return request->incarnation.core < a->incarnation.core;
-        return request->seq <= a->seq;
+        int order = incarnation_compare(request->incarnation, a->incarnation);
+
+        return order < 0 || (order == 0 && request->seq <= a->seq);
 }
 
 static void store_document_if_newer(struct witness *w, const struct witness_request *request)

@@ -12,13 +12,6 @@
 
 #define CONFIG_MISMATCH_GRACE span_s(10)
 
-static int incarnation_compare(struct incarnation a, struct incarnation b)
-{
-        if (a.boot != b.boot)
-                return a.boot < b.boot ? -1 : 1;
-        return a.core < b.core ? -1 : a.core > b.core;
-}
-
 const struct sent_message *peer_find_sent_message(const struct peer *p, uint32_t seq)
 {
         const struct sent_message *s = &p->sent[seq % SENT_HISTORY_SIZE];

@@ -39,21 +39,6 @@ static const char *const result_names[PACKET_RESULT_COUNT] = {
 #undef PACKET_RESULT
 };
 
-static inline void packet_encode_epoch(struct writer *w, struct epoch e)
-{
-        writer_put_u32(w, e.term);
-        writer_put_u32(w, e.n);
-}
-
-static inline struct epoch packet_decode_epoch(struct reader *r)
-{
-        struct epoch e;
-
-        e.term = reader_get_u32(r);
-        e.n = reader_get_u32(r);
-        return e;
-}
-
 /* Flags in the upper four bits of the state byte in SECTION_GROUP_REPORTS. */
 enum {
         GROUP_FLAG_DEGRADED = 1U << 4,
@@ -81,9 +66,9 @@ static void packet_encode_group_reports(struct writer *w, const struct message *
                 state |= epoch_equal(h->epoch, h->sealed) ? 0U : GROUP_FLAG_HAS_SEALED_EPOCH;
                 writer_put_u32(w, h->group);
                 writer_put_u8(w, (uint8_t)state);
-                packet_encode_epoch(w, h->epoch);
+                epoch_put(w, h->epoch);
                 if (state & GROUP_FLAG_HAS_SEALED_EPOCH)
-                        packet_encode_epoch(w, h->sealed);
+                        epoch_put(w, h->sealed);
         }
         writer_end_part(w, content);
 }
@@ -102,7 +87,7 @@ static void packet_encode_migrations(struct writer *w, const struct message *m)
                         continue;
                 writer_put_u32(w, h->group);
                 writer_put_u8(w, (uint8_t)h->migration);
-                packet_encode_epoch(w, h->migration_epoch);
+                epoch_put(w, h->migration_epoch);
         }
         writer_end_part(w, content);
 }
@@ -146,8 +131,8 @@ static void packet_decode_group_reports(struct reader *r, struct message *m, boo
                 h->degraded = (state & GROUP_FLAG_DEGRADED) != 0;
                 h->start_failed = (state & GROUP_FLAG_START_FAILED) != 0;
                 h->refused = (state & GROUP_FLAG_ADDRESS_CONFLICT) != 0;
-                h->epoch = packet_decode_epoch(r);
-                h->sealed = state & GROUP_FLAG_HAS_SEALED_EPOCH ? packet_decode_epoch(r) : h->epoch;
+                h->epoch = epoch_get(r);
+                h->sealed = state & GROUP_FLAG_HAS_SEALED_EPOCH ? epoch_get(r) : h->epoch;
                 *good = h->state <= OWNERSHIP_FAILED && !find_group_report(m, h->group);
                 m->group_count++;
         }
@@ -158,7 +143,7 @@ static void packet_decode_migrations(struct reader *r, struct message *m, bool *
         while (*good && !r->failed && reader_remaining(r) > 0) {
                 struct group_report *h = find_group_report(m, reader_get_u32(r));
                 uint8_t phase = reader_get_u8(r);
-                struct epoch epoch = packet_decode_epoch(r);
+                struct epoch epoch = epoch_get(r);
                 *good = h && !h->migration && phase != MIGRATION_NONE && phase < MIGRATION_PHASE_COUNT;
                 if (*good) {
                         h->migration = phase;
@@ -456,7 +441,7 @@ static void encode_replica_reports(struct writer *w, const struct message *m)
                         continue;
                 writer_put_u64(w, k->requested);
                 writer_put_u32(w, k->serial);
-                packet_encode_epoch(w, k->epoch);
+                epoch_put(w, k->epoch);
         }
         writer_end_part(w, content);
 }
@@ -704,7 +689,7 @@ static void decode_replica_reports(struct reader *r, struct message *m, bool *go
                         continue;
                 k->requested = reader_get_u64(r);
                 k->serial = reader_get_u32(r);
-                k->epoch = packet_decode_epoch(r);
+                k->epoch = epoch_get(r);
                 *good = *good && k->requested != 0;
         }
 }

@@ -3,13 +3,6 @@
 
 #include <assert.h>
 
-static int incarnation_compare(struct incarnation a, struct incarnation b)
-{
-        if (a.boot != b.boot)
-                return a.boot < b.boot ? -1 : 1;
-        return a.core == b.core ? 0 : a.core < b.core ? -1 : 1;
-}
-
 bool replay_window_is_recent(const struct replay_window *w, struct incarnation of, uint32_t seq)
 {
         return w->heard && incarnation_compare(of, w->incarnation) == 0 &&

@@ -189,8 +189,7 @@ static void on_packet(void *user, int node, int link, const struct ip *from, con
         s->link[link].received++;
         deliver_piggyback(t, node);
         if (!copy) {
-                bool of_now = t->in.echo.incarnation.boot == t->own.boot &&
-                              t->in.echo.incarnation.core == t->own.core;
+                bool of_now = incarnation_compare(t->in.echo.incarnation, t->own) == 0;
                 key_choice_on_message(&s->key, &t->cipher, cipher_packet_key_id(bytes),
                                       of_now ? t->in.echo.seq : 0);
                 t->hooks.on_message(t->hooks.user, &t->in, link, received);
