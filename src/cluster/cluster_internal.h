@@ -17,10 +17,23 @@ static inline bool is_self(const struct cluster *c, uint8_t node)
 {
         return node == c->settings->self;
 }
+/* Returns the mask that contains only `node`. The mask is empty for NODE_NONE. */
+static inline uint64_t node_bit(uint8_t node)
+{
+        return node == NODE_NONE ? 0 : 1ULL << node;
+}
 /* Returns the group's entry in the newest replicated state, or NULL if it has none. */
 static inline const struct assignment *group_assignment(const struct cluster *c, uint8_t g)
 {
         return document_find_group_hinted(&c->state.document, c->settings->group[g].id, g);
+}
+/* Returns whether `a` lists the node as a former owner that has not confirmed its stop. `a` may be NULL. */
+static inline bool has_unconfirmed_stop(const struct assignment *a, uint8_t node)
+{
+        for (uint8_t i = 0; a && i < a->unconfirmed_count; i++)
+                if (a->unconfirmed[i].node == node)
+                        return true;
+        return false;
 }
 static inline bool is_frozen_for_failback(const struct cluster *c, uint8_t g)
 {
@@ -444,6 +457,9 @@ void membership_init_timing(struct cluster *c);
 /* On the leader: if the configured voters or heartbeat timing differ from those in effect, carries out the
  * next stage of the change. */
 void membership_update_as_leader(struct cluster *c);
+/* Returns whether all voters are online, can vote and have the same configuration. The timing is changed only
+ * then. */
+bool membership_all_voters_ready(const struct cluster *c);
 /* Records the cluster's nodes in the first version of the replicated state that a new leader creates. */
 void membership_record_members(struct cluster *c);
 /* Joins a cluster by adopting its replicated state `d`, provided that `d` lists this node. Used by a node
@@ -539,6 +555,7 @@ uint8_t command_resolve_move_target(const struct cluster *c, uint8_t g, uint8_t 
 void cluster_receive_command(struct cluster *c, uint8_t from, const struct message *m);
 
 /* consensus/shutdown.c */
+bool all_local_groups_stopped(const struct cluster *c);
 void cluster_advance_shutdown(struct cluster *c);
 
 /* consensus/send.c */

@@ -137,16 +137,6 @@ bool fencing_awaits_unfencing(const struct cluster *c, uint8_t g)
         return !c->has_storage || fencing_is_node_off(c, self) || c->state.document.member[self].fencing;
 }
 
-static bool has_unconfirmed_stop(const struct cluster *c, const struct cluster_group *g, uint8_t node)
-{
-        const struct assignment *a = document_find_group_const(&c->state.document, g->id);
-
-        for (uint8_t i = 0; a && i < a->unconfirmed_count; i++)
-                if (a->unconfirmed[i].node == node)
-                        return true;
-        return false;
-}
-
 /* Records an unconfirmed stop for a node that may have started the group without this node's knowledge. If
  * the node is the owner and has not released the group, the record names the owner's epoch. Otherwise it
  * names a new epoch, so that reports that the node sent before it fell silent cannot clear the record. The
@@ -186,7 +176,7 @@ static void assume_node_runs_groups(struct cluster *c, uint8_t node)
                     c->ownership[g].state >= OWNERSHIP_STARTING || group_awaits_maintenance_support(c, g))
                         continue;
                 struct assignment *a = maintenance_add_group(d, group);
-                if (a && !has_unconfirmed_stop(c, group, node))
+                if (a && !has_unconfirmed_stop(a, node))
                         add_unconfirmed_stop(c, g, a, node);
         }
 }
@@ -225,7 +215,7 @@ static bool peer_may_start_group_unnoticed(const struct cluster *c, uint8_t g, u
 
         return !is_self(c, node) && has_exclusive_data(c, group) && is_in_node_list(group, node) &&
                !c->peer[node].status.left && !fencing_is_node_off(c, node) &&
-               !has_unconfirmed_stop(c, group, node);
+               !has_unconfirmed_stop(group_assignment(c, g), node);
 }
 
 /* Records that silent nodes may be running groups with exclusive data. Called after this leader has committed
@@ -269,7 +259,7 @@ static bool may_use_exclusive_data(const struct cluster *c, uint8_t node)
                 const struct cluster_group *group = &c->settings->group[g];
                 if (!has_exclusive_data(c, group) || maintenance_is_suspended(c, g))
                         continue;
-                if (has_unconfirmed_stop(c, group, node) ||
+                if (has_unconfirmed_stop(group_assignment(c, g), node) ||
                     (arbiter_active_type(c) == CLUSTER_ARBITER_WEAK && is_in_node_list(group, node)))
                         return true;
         }

@@ -9,11 +9,6 @@
 #include "cluster/append.h"
 #include "cluster/placement/retry.h"
 
-static uint64_t node_bit(uint8_t node)
-{
-        return 1ULL << node;
-}
-
 static uint8_t first_node(uint64_t nodes)
 {
         return (uint8_t)__builtin_ctzll(nodes);

@@ -86,6 +86,13 @@ static const char *find_config_change_blocker(const struct cluster *c, uint64_t 
         return NULL;
 }
 
+bool membership_all_voters_ready(const struct cluster *c)
+{
+        uint8_t node;
+
+        return !find_config_change_blocker(c, voters_all(c), &node);
+}
+
 static void log_timing_change(struct cluster *c, const struct document_timing *from,
                               const struct document_timing *to, const char *what)
 {
@@ -185,11 +192,6 @@ static void advance_timing_change(struct cluster *c)
 }
 
 /* --- The voters --- */
-
-static uint64_t node_bit(uint8_t node)
-{
-        return 1ULL << node;
-}
 
 bool membership_own_index_matches(const struct cluster *c, const struct document *d)
 {

@@ -2,7 +2,7 @@
  * finally tells its peers that it has left. */
 #include "cluster/cluster_internal.h"
 
-static bool all_local_groups_stopped(const struct cluster *c)
+bool all_local_groups_stopped(const struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (c->ownership[g].state != OWNERSHIP_NONE)

@@ -190,9 +190,8 @@ static bool is_group_stable(const struct cluster *c, uint8_t g)
         if (c->settings->group[g].everywhere)
                 return ownership->state == OWNERSHIP_NONE ||
                        (ownership->state == OWNERSHIP_STARTED && a->run_mode == GROUP_EVERYWHERE);
-        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
-                if (is_self(c, a->unconfirmed[i].node))
-                        return false;
+        if (has_unconfirmed_stop(a, c->settings->self))
+                return false;
         if (!is_self(c, a->owner))
                 return ownership->state == OWNERSHIP_NONE && !is_self(c, a->from);
         if (a->from != NODE_NONE || a->unconfirmed_count || !epoch_is_none(a->migration.epoch))
@@ -272,10 +271,7 @@ static void advance_detach_request(struct cluster *c)
 
 static bool has_stopped_everything(const struct cluster *c)
 {
-        for (uint8_t g = 0; g < c->settings->group_count; g++)
-                if (c->ownership[g].state != OWNERSHIP_NONE)
-                        return false;
-        return c->leaving && !unconfigured_is_any_group_running(c);
+        return c->leaving && all_local_groups_stopped(c) && !unconfigured_is_any_group_running(c);
 }
 
 /* Ends the detached state when this node has a lease again. A lease that ends before the next heartbeat is

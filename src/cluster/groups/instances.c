@@ -7,7 +7,7 @@
 #include "cluster/groups/policies.h"
 #include "cluster/placement/retry.h"
 
-static bool is_running_on(const struct cluster *c, uint8_t g, uint8_t node)
+bool group_is_running_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         enum ownership_state state = cluster_group_report(c, node, g).state;
 
@@ -42,14 +42,14 @@ static bool should_keep_instance(const struct cluster *c, uint8_t g)
                 if (is_self(c, node))
                         earlier = false;
                 else if ((failed >> node & 1) != own_failed && own < 2 && rank < 2 &&
-                         is_running_on(c, g, node))
+                         group_is_running_on(c, g, node))
                         ahead += own_failed;
                 else if (own_failed && cluster_group_report(c, node, g).state == OWNERSHIP_STARTING)
                         continue;
                 else if (yields && rank != own)
                         ahead += rank < own;
                 else
-                        ahead += earlier && rank < 2 && is_running_on(c, g, node);
+                        ahead += earlier && rank < 2 && group_is_running_on(c, g, node);
         }
         return ahead < group->policy.instances;
 }
@@ -95,7 +95,7 @@ bool cluster_is_spare_node_for_group(const struct cluster *c, uint8_t group, uin
         uint8_t running = 0;
 
         for (uint8_t i = 0; g->policy.instances && i < g->node_count; i++)
-                running += is_running_on(c, group, g->node[i]);
+                running += group_is_running_on(c, group, g->node[i]);
         return g->policy.instances && running >= g->policy.instances &&
                cluster_group_report(c, node, group).state == OWNERSHIP_NONE &&
                eligibility_code(eligibility_of_node(c, group, node)) != CODE_MARKED_FAILED;

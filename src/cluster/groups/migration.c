@@ -350,10 +350,7 @@ void migration_begin_if_possible(struct cluster *c, uint8_t g, struct assignment
 static bool may_still_hold_epoch(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
                                  struct epoch epoch)
 {
-        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
-                if (a->unconfirmed[i].node == node)
-                        return true;
-        if (a->from == node && epoch_equal(a->from_epoch, epoch))
+        if (has_unconfirmed_stop(a, node) || (a->from == node && epoch_equal(a->from_epoch, epoch)))
                 return true;
         return a->owner == node && epoch_equal(a->epoch, epoch) &&
                !peer_has_released(c, node, g, a->owner_boot, epoch);

@@ -489,10 +489,7 @@ void ownership_retry_stop(struct cluster *c, uint8_t g)
  * warm services must stop. */
 static bool has_own_unconfirmed_stop(const struct cluster *c, const struct assignment *a)
 {
-        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
-                if (is_self(c, a->unconfirmed[i].node))
-                        return true;
-        return false;
+        return has_unconfirmed_stop(a, c->settings->self);
 }
 
 /* Remembers that the group could not start because another host uses its address. The next start attempt

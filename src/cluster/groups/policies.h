@@ -23,6 +23,8 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
 void restart_with_update_restart_flag(struct cluster *c, uint8_t provider);
 
 /* instances.c */
+/* Returns whether the node is online, and reports that the group is starting or has started there. */
+bool group_is_running_on(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether the setting `instances` lets this node keep or start its instance of the group. */
 bool instances_may_run_here(const struct cluster *c, uint8_t g);
 

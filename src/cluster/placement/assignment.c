@@ -51,10 +51,7 @@ static void set_owner(struct cluster *c, uint8_t g, struct assignment *a, uint8_
 
 bool leader_can_add_unconfirmed_stop(const struct assignment *a, uint8_t node)
 {
-        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
-                if (a->unconfirmed[i].node == node)
-                        return true;
-        return a->unconfirmed_count < UNCONFIRMED_STOPS_MAX;
+        return has_unconfirmed_stop(a, node) || a->unconfirmed_count < UNCONFIRMED_STOPS_MAX;
 }
 
 static void add_unconfirmed_stop(struct cluster *c, struct assignment *a, uint8_t node, uint64_t boot,

@@ -39,14 +39,6 @@ struct epoch leader_next_epoch(struct cluster *c)
 
 /* --- Placement --- */
 
-static bool has_unconfirmed_stop(const struct assignment *a, uint8_t node)
-{
-        for (uint8_t i = 0; i < a->unconfirmed_count; i++)
-                if (a->unconfirmed[i].node == node)
-                        return true;
-        return false;
-}
-
 /* Returns the groups that occupy the node: those that it owns, and those that it has yet to release. A node
  * from which a group was taken may still be stopping that group. */
 uint64_t leader_groups_on_node(const struct cluster *c, uint8_t node)

@@ -2,14 +2,8 @@
 #include "cluster/placement/planned.h"
 
 #include "cluster/cluster_internal.h"
+#include "cluster/groups/policies.h"
 #include "cluster/placement/retry.h"
-
-static bool runs_on(const struct cluster *c, uint8_t g, uint8_t node)
-{
-        enum ownership_state state = cluster_group_report(c, node, g).state;
-
-        return peer_is_online(c, node) && (state == OWNERSHIP_STARTING || state == OWNERSHIP_STARTED);
-}
 
 static enum verification worse(enum verification a, enum verification b)
 {
@@ -34,7 +28,7 @@ enum verification planned_verification_of_group(const struct cluster *c, uint8_t
         enum verification worst = VERIFICATION_PASSED;
 
         for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (runs_on(c, g, i))
+                if (group_is_running_on(c, g, i))
                         worst = worse(worst, cluster_group_report(c, i, g).verification);
         return worst;
 }
@@ -44,7 +38,7 @@ bool planned_is_pinned(const struct cluster *c, uint8_t g)
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
                 uint8_t member = (uint8_t)__builtin_ctzll(unit);
                 const struct assignment *a = group_assignment(c, member);
-                if (a && a->owner != NODE_NONE && runs_on(c, member, a->owner) &&
+                if (a && a->owner != NODE_NONE && group_is_running_on(c, member, a->owner) &&
                     cluster_group_report(c, a->owner, member).pinned)
                         return true;
         }
@@ -116,7 +110,7 @@ static void predict_everywhere(const struct cluster *c, uint8_t g, uint8_t node,
         const struct assignment *a = group_assignment(c, g);
         bool temporary = is_unproven(c, g, a, node);
 
-        if (!runs_on(c, g, node) || !serves_group(c, g, a, node))
+        if (!group_is_running_on(c, g, node) || !serves_group(c, g, a, node))
                 return;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 enum eligibility p = eligibility_of_node(c, g, i);

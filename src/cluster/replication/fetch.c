@@ -2,11 +2,6 @@
  * (replication rule K14). The replica then joins the synchronous set, and the group starts without a loss. */
 #include "cluster/replication/fetch.h"
 
-static uint64_t node_bit(uint8_t node)
-{
-        return 1ULL << node;
-}
-
 static bool is_waiting_for_owner(const struct assignment *a)
 {
         return a && a->owner == NODE_NONE && a->from == NODE_NONE && a->admin == GROUP_ENABLED &&

@@ -23,11 +23,6 @@ struct placement_pair {
         struct placement actual[CLUSTER_GROUPS_MAX], ideal[CLUSTER_GROUPS_MAX];
 };
 
-static uint64_t node_bit(uint8_t node)
-{
-        return node == NODE_NONE ? 0 : 1ULL << node;
-}
-
 /* Returns the nodes that can be candidates. */
 static uint64_t handover_nodes(const struct cluster *c, uint8_t g)
 {

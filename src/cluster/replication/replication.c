@@ -18,11 +18,6 @@
 /* How long the nodes need at most to find out from their gateway which of them has lost its network. */
 #define ISOLATION_DETECTION_TIME span_s(12)
 
-static uint64_t node_bit(uint8_t node)
-{
-        return 1ULL << node;
-}
-
 static uint64_t without_self(const struct cluster *c, uint64_t nodes)
 {
         return nodes & ~node_bit(c->settings->self);

@@ -11,11 +11,6 @@
 #define RESTART_DELAY_INITIAL         span_ms(250)
 #define RESTART_DELAY_MAX             span_s(5)
 
-static uint64_t node_bit(uint8_t node)
-{
-        return 1ULL << node;
-}
-
 static struct assignment *edit_assignment(struct cluster *c, uint8_t g)
 {
         return document_find_group(document_edit(c), c->settings->group[g].id);

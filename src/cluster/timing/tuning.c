@@ -276,18 +276,6 @@ struct cluster_tuning_status cluster_get_tuning_status(const struct cluster *c)
         return all;
 }
 
-/* Returns whether all voters are online, can vote and have the same configuration. The timing is changed only
- * then. */
-static bool all_voters_ready(const struct cluster *c)
-{
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) && !is_self(c, i) &&
-                    (!peer_heard_within(c, i, c->timing.dead) || !peer_is_valid_voter(c, i) ||
-                     c->peer[i].status.config != c->settings->config))
-                        return false;
-        return true;
-}
-
 static void describe_delay_source(const struct cluster *c, const struct cluster_tuning_status *p,
                                   char text[static CLUSTER_TEXT_SIZE])
 {
@@ -340,7 +328,7 @@ void tuning_update_as_leader(struct cluster *c)
         }
         if (g->dead.us == 0)
                 tuning_start(c); /* A reload has enabled the tuning. */
-        if (!all_voters_ready(c))
+        if (!membership_all_voters_ready(c))
                 return;
         struct cluster_tuning_status p = worst_reported_delay(c);
         bool done = t->dead.us == g->dead.us && t->lease_dead.us == g->dead.us;
