@@ -172,11 +172,6 @@ struct cluster_action *cluster_add_action(struct cluster *c, enum cluster_action
         return &output->action[output->action_count - 1];
 }
 
-void cluster_add_node_action(struct cluster *c, enum cluster_action_type kind, uint8_t node)
-{
-        cluster_add_action(c, kind, 0, (struct epoch){0}, false)->node = node;
-}
-
 void cluster_request_save(struct cluster *c)
 {
         c->save_serial++;
@@ -337,7 +332,6 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                 /* The previous haven-core was the leader and may have granted leases until it exited. That
                  * time is unknown, so assume that it was just now (rule 5). */
                 c->shared.last_ack = start->now;
-        c->next_command_id = 1;
         memset(c->sent, 0, settings->node_count * sizeof(c->sent[0]));
         for (uint8_t i = 0; i < CLUSTER_NODES_MAX; i++) {
                 c->peer[i].sent = c->sent[i];

@@ -64,7 +64,6 @@ void cluster_log_group_started(struct cluster *c, uint8_t group, struct epoch ep
  * fields. */
 struct cluster_action *cluster_add_action(struct cluster *c, enum cluster_action_type kind, uint8_t group,
                                           struct epoch epoch, bool probe);
-void cluster_add_node_action(struct cluster *c, enum cluster_action_type kind, uint8_t node);
 void cluster_request_save(struct cluster *c);
 
 /* consensus/voters.c */

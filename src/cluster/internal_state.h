@@ -6,7 +6,6 @@
 #include "cluster/cluster.h"
 #include "cluster/consensus/peer.h"
 #include "cluster/groups/detach.h"
-#include "cluster/groups/migration_state.h"
 #include "cluster/placement/placement.h"
 #include "cluster/timing/pauses.h"
 
@@ -16,6 +15,17 @@ enum election_role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER };
  * the epochs shows that one of those groups has restarted or moved. */
 struct restart_dependency_digests {
         uint64_t groups, epochs;
+};
+
+/* This node's part in the latest live migration of a group (groups/migration.c). */
+struct migration_progress {
+        struct migration record;
+        enum migration_phase phase;
+        /* On the target: the resource might still arrive, so stopping the group would not prove that it is
+         * stopped. */
+        bool may_arrive;
+        bool inherited; /* source: an earlier haven-core may have begun to send */
+        bool aborting;
 };
 
 /* This node's state for freezing one group (freeze/freeze.h). */
@@ -356,7 +366,6 @@ struct cluster {
 
         /* The silent nodes that an operator has confirmed to be off while there is no quorum (rule 48). */
         uint64_t declared_off;
-        uint32_t next_command_id;
         /* pending commands of this node's operators, oldest first */
         struct cluster_command command[CLUSTER_PENDING_COMMANDS_MAX];
         instant command_deadline[CLUSTER_PENDING_COMMANDS_MAX];

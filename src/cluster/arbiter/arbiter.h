@@ -62,7 +62,6 @@ enum arbiter_request_type {
         ARBITER_VOTE,
         ARBITER_RENEW,
 };
-const char *arbiter_request_type_name(enum arbiter_request_type ask);
 
 /* The highest term, and the highest version of the replicated state, that an arbiter has reported as stored.
  * Both only increase, so a lower value reveals an arbiter that was restored from a backup. */

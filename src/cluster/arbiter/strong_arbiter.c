@@ -5,13 +5,6 @@
 
 #include <stdio.h>
 
-static const char *const request_type_names[] = {"nothing", "watch", "prevote", "vote", "renew"};
-
-const char *arbiter_request_type_name(enum arbiter_request_type ask)
-{
-        return request_type_names[ask];
-}
-
 span arbiter_failure_timeout(const struct cluster *c)
 {
         return arbiter_is_consulted(c) ? span_max(c->timing.dead, c->settings->arbiter_dead) : c->timing.dead;

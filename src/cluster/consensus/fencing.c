@@ -381,7 +381,7 @@ static void start_fencing(struct cluster *c, uint8_t node)
         f->manual = false;
         f->boot = boot_count_for_fence_record(c, node);
         set_fencing_in_progress(c, node, true);
-        cluster_add_node_action(c, ACTION_FENCE, node);
+        cluster_add_action(c, ACTION_FENCE, 0, (struct epoch){0}, false)->node = node;
 }
 
 /* Detects a node that is recorded as off but sends heartbeats from the same boot, which means that the report

@@ -74,8 +74,6 @@ static void store_peer_status(struct cluster *c, struct peer *p, const struct me
         is->feature_level = m->feature_level;
         is->invalid_voter = m->invalid_voter;
         is->leaving = m->leaving;
-        is->resigned = m->resigned;
-        is->is_leader = m->is_leader;
         is->left = m->left;
         is->detached = m->detached;
         is->term = m->term;

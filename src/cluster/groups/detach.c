@@ -4,7 +4,6 @@
 #include "base/text.h"
 #include "cluster/append.h"
 #include "cluster/cluster_internal.h"
-#include "cluster/groups/detach_guard.h"
 
 #define REQUEST_TIMEOUT span_s(5)
 

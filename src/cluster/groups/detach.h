@@ -41,6 +41,9 @@ void detach_update_as_leader(struct cluster *c);
 bool detach_is_node_silent(const struct cluster *c, uint8_t node, instant now);
 /* Returns whether the group might be running on the node, but the node is detached and sends no reports. */
 bool detach_is_group_state_unknown(const struct cluster *c, uint8_t g, uint8_t node, instant now);
+/* Returns a detached node that keeps group `g` from getting an owner, or NODE_NONE. Such a node runs a group
+ * that is not in this node's configuration, and that might be `g` under an earlier name (rule 39). */
+uint8_t detach_blocking_node(const struct cluster *c, uint8_t g);
 /* Corrects the displayed state and reason of a group that might be running on a detached node, or that such a
  * node keeps from starting. */
 enum group_state detach_adjust_status(const struct cluster *c, uint8_t g, instant now, enum group_state state,

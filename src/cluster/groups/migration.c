@@ -33,8 +33,7 @@ static void set_phase(struct cluster *c, uint8_t g, enum migration_phase phase)
 
 static void add_migration_action(struct cluster *c, enum cluster_action_type kind, uint8_t g, uint8_t peer)
 {
-        cluster_add_action(c, kind, g, c->ownership[g].epoch, false);
-        c->output->action[c->output->action_count - 1].node = peer;
+        cluster_add_action(c, kind, g, c->ownership[g].epoch, false)->node = peer;
 }
 
 enum migration_phase migration_reported_phase(const struct cluster *c, uint8_t g)
@@ -47,15 +46,17 @@ enum migration_phase migration_reported_phase(const struct cluster *c, uint8_t g
                        : MIGRATION_NONE;
 }
 
-enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
-                                        const struct migration *m)
+/* Returns the phase that the node reports for the migration `m`. */
+static enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
+                                               const struct migration *m)
 {
         struct group_report h = cluster_group_report(c, node, g);
 
         return epoch_equal(h.migration_epoch, m->epoch) ? h.migration : MIGRATION_NONE;
 }
 
-bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct migration *m)
+/* Returns whether the source node has finished sending the migrating resource, or will never send it. */
+static bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct migration *m)
 {
         enum migration_phase phase = migration_phase_on(c, m->source, g, m);
 

@@ -5,11 +5,6 @@
 #include "cluster/cluster_internal.h"
 
 /* The part of the source and the target. */
-/* Returns the phase that the node reports for the migration `m`. */
-enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
-                                        const struct migration *m);
-/* Returns whether the source node has finished sending the migrating resource, or will never send it. */
-bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct migration *m);
 /* Returns the phase that this node reports. */
 enum migration_phase migration_reported_phase(const struct cluster *c, uint8_t g);
 /* Continues, in a new haven-core, the migration that the state file records. `was` is the group's state in

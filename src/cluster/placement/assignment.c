@@ -2,7 +2,6 @@
  * records, and recovery from split brain. leader_decisions.c decides when a group moves, and to which
  * node. */
 #include "cluster/freeze/freeze.h"
-#include "cluster/groups/detach_guard.h"
 #include "cluster/groups/maintenance.h"
 #include "cluster/groups/migration.h"
 #include "cluster/groups/policies.h"

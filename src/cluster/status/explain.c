@@ -86,17 +86,17 @@ static void explain_constraints(const struct cluster *c, const struct placement_
         const struct cluster_group *group = &c->settings->group[g];
         uint64_t with = (placement_colocated_groups(q, g) & ~(1ULL << g)) | group->with_everywhere;
 
-        if (with)
+        if (with) {
                 append_group_names(c, with, "runs with: ", text, size);
-        if (with)
                 append_formatted(text, size, "\n");
-        if (group->after)
+        }
+        if (group->after) {
+                const struct cluster_group *pending = start_order_pending_dependency(c, g);
                 append_group_names(c, group->after, "starts after: ", text, size);
-        if (group->after && start_order_pending_dependency(c, g))
-                append_formatted(text, size, "; %s is not started",
-                                 start_order_pending_dependency(c, g)->name);
-        if (group->after)
+                if (pending)
+                        append_formatted(text, size, "; %s is not started", pending->name);
                 append_formatted(text, size, "\n");
+        }
         if (group->restart_with) {
                 append_group_names(c, group->restart_with, "restarts with: ", text, size);
                 append_formatted(text, size, "\n");
