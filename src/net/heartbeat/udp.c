@@ -597,12 +597,6 @@ static void on_reopen_timer(uv_timer_t *timer)
 
 /* --- Creation and destruction --- */
 
-static void peer_init(struct udp_peer *p, const struct ip *ip, const struct udp_endpoint *place)
-{
-        p->ip = *ip;
-        p->to_size = ip_to_sockaddr(ip, place->port, &p->to);
-}
-
 static void link_init(struct udp_link *l, struct udp_links *u, int index, const struct config *config)
 {
         const struct config_link *from = &config->link[index];
@@ -621,8 +615,10 @@ static void link_init(struct udp_link *l, struct udp_links *u, int index, const 
                                       .ttl = config->multicast_ttl};
         for (int i = 0; i < (int)config->node_count; i++) {
                 const struct ip *ip = config_link_ip(config, index, i);
-                if (ip)
-                        peer_init(&l->peer[i], ip, &l->endpoint);
+                if (!ip)
+                        continue;
+                l->peer[i].ip = *ip;
+                l->peer[i].to_size = ip_to_sockaddr(ip, l->endpoint.port, &l->peer[i].to);
         }
 }
 

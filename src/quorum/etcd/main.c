@@ -32,10 +32,6 @@
 
 #define ALARM_CHECK_INTERVAL_S 10
 
-struct tls_file {
-        struct curl_blob blob; /* `data` is NULL if no file is configured. */
-};
-
 /* One of the two etcd keys that can hold haven's vote data, as it was last read. */
 struct etcd_key {
         char name64[300];
@@ -51,7 +47,7 @@ struct etcd_client {
         struct etcd_key key[2];
         /* The exclusive end of the etcd key range that covers both entries of `key`, in base64. */
         char end64[300];
-        struct tls_file ca, cert, cert_key;
+        struct curl_blob ca, cert, cert_key; /* `data` is NULL if no file is configured. */
         /* `endpoint` is the index of the endpoint to try first, which is the one that answered last. */
         int endpoint_count, endpoint;
         char **endpoints;
@@ -265,12 +261,12 @@ static void set_curl_options(struct etcd_client *client, const char *url, const 
          * of letting the request time out. */
         if (client->request.op == ETCD_PROBE)
                 curl_easy_setopt(c, CURLOPT_HTTPHEADER, client->require_leader);
-        if (client->ca.blob.data)
-                compat_curl_trust_certificates(c, &client->ca.blob);
-        if (client->cert.blob.data)
-                curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &client->cert.blob);
-        if (client->cert_key.blob.data)
-                curl_easy_setopt(c, CURLOPT_SSLKEY_BLOB, &client->cert_key.blob);
+        if (client->ca.data)
+                compat_curl_trust_certificates(c, &client->ca);
+        if (client->cert.data)
+                curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &client->cert);
+        if (client->cert_key.data)
+                curl_easy_setopt(c, CURLOPT_SSLKEY_BLOB, &client->cert_key);
 }
 
 /* Posts `body` to `path` on the current endpoint. Returns the JSON response, or NULL with the reason in
@@ -364,7 +360,7 @@ static void perform_request(struct etcd_client *client)
 
 /* Loads a certificate or key file. Must be called before privileges are dropped, because only root can read a
  * private key. */
-static int load_tls_file(const char *path, struct tls_file *f)
+static int load_tls_file(const char *path, struct curl_blob *ret_blob)
 {
         if (!path[0])
                 return 0;
@@ -377,7 +373,7 @@ static int load_tls_file(const char *path, struct tls_file *f)
                 free(bytes);
                 return -EIO;
         }
-        f->blob = (struct curl_blob){.data = bytes, .len = (size_t)n, .flags = CURL_BLOB_NOCOPY};
+        *ret_blob = (struct curl_blob){.data = bytes, .len = (size_t)n, .flags = CURL_BLOB_NOCOPY};
         return 0;
 }
 

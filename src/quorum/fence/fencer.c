@@ -606,7 +606,6 @@ int fencer_fence_node(struct fencer *f, const struct config *c, int node)
                 d->job = j;
                 d->prepared = fence_agent_prepare(c, &c->fence[i], node, f->has_pill ? &f->pill : NULL,
                                                   &d->agent, d->text) == 0;
-                d->agent.level = c->fence[i].level;
         }
         (void)advance_to_next_fencing_level(j);
         uv_timer_init(f->loop, &j->timer);

@@ -46,8 +46,7 @@ struct pill_agent {
 static _Alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
 
 /* Prints a line and returns `status`. haven-core reports the last line of the output. */
-static int print_result(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static int print_result(int status, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static int print_result(int status, const char *format, ...)
 {
         va_list args;
 
