@@ -3,8 +3,6 @@
  * the requests and what each reply guarantees. */
 #include "cluster/cluster_internal.h"
 
-#include <stdio.h>
-
 span arbiter_failure_timeout(const struct cluster *c)
 {
         return arbiter_is_consulted(c) ? span_max(c->timing.dead, c->settings->arbiter_dead) : c->timing.dead;

@@ -13,8 +13,6 @@
 
 #include "base/duration.h"
 
-#include <stdio.h>
-
 #define DEFERRAL_LOG_DELAY span_s(2)
 
 void membership_apply_timing(struct cluster *c)

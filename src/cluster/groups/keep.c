@@ -2,8 +2,6 @@
  * see an ordinary stop of warm services. */
 #include "cluster/groups/keep.h"
 
-#include "cluster/groups/maintenance.h"
-
 static bool may_keep(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = group_assignment(c, g);

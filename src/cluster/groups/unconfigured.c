@@ -10,8 +10,6 @@
  * (rule 12). */
 #include "cluster/cluster_internal.h"
 
-#include <assert.h>
-
 static bool is_running(const struct cluster_ownership *ownership)
 {
         return ownership->state != OWNERSHIP_NONE && ownership->state != OWNERSHIP_WARM;

@@ -4,7 +4,6 @@
  * stored it. The exception is leader_resolve_split_before_commit(). assignment.c carries out the changes. */
 #include "cluster/cluster_internal.h"
 #include "cluster/freeze/freeze.h"
-#include "cluster/groups/maintenance.h"
 #include "cluster/groups/policies.h"
 #include "cluster/placement/assignment_internal.h"
 #include "cluster/placement/planned.h"

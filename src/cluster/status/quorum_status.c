@@ -3,7 +3,6 @@
 
 #include "base/text.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static bool is_vote_available(const struct cluster *c, uint8_t node, instant now)

@@ -11,7 +11,6 @@
 #include "quorum/disk/ipc.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>

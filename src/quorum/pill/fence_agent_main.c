@@ -22,7 +22,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <time.h>
-#include <unistd.h>
 
 #define POLL_INTERVAL_MS 200
 /* How long to wait for the node that is to be fenced to update its status block on the shared disk. A running

@@ -7,7 +7,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <sodium.h>
-#include <stdio.h>
 #include <string.h>
 
 #define STATUS_MAGIC    0x4856444cU /* "HVDL" */
