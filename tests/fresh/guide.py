@@ -1,10 +1,10 @@
-"""Executes a page of the manual on machines with an unmodified Debian. tests/lab/tools/test_quickstart.py describes the notation."""
+"""Executes a page of the manual on machines with an unmodified Debian. tests/lab/tools/manual_page.py describes the notation."""
 import contextlib
 import re
 import subprocess
 
 import lab  # noqa: F401 (makes the lab's tests importable)
-import test_quickstart as page
+import manual_page as page
 from lab import Guard, Watcher, wait_for
 from unmodified import ENVIRONMENT
 

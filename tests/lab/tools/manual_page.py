@@ -19,6 +19,7 @@ from lab.server import Server, install_haven
 from lab.tools import ROOT, with_installed_postgresql
 
 PAGE = "docs/quickstart.md"
+CHECKS_PAGE = "docs/health-checks.md"
 NAMES = ["web1", "web2"]
 CONFIG = "/etc/haven/haven.conf"
 ADDRESS = "192.168.0.111"

@@ -10,9 +10,7 @@ import pytest
 
 from lab import Guard, Lab, Watcher, wait_for
 from lab.tools import build, run
-from manual_page import ADDRESS, CONFIG, NAMES, PAGE, PATIENCE, Play, edited, steps  # noqa: F401 (tests/fresh uses them)
-
-CHECKS_PAGE = "docs/health-checks.md"
+from manual_page import ADDRESS, CHECKS_PAGE, PAGE, PATIENCE, Play, edited, steps
 
 
 @pytest.fixture
