@@ -346,7 +346,7 @@ static bool read_header(const struct disk_device *device, struct disk_header *re
  * a device, unchanged. Returns 0 or a negative errno. */
 static int create_backing_file(const char *path, uint64_t bytes)
 {
-        struct stat is;
+        struct stat is = {0};
         bool absent = stat(path, &is) == -1 && errno == ENOENT;
 
         if (!absent && (!S_ISREG(is.st_mode) || is.st_size != 0))
