@@ -159,6 +159,10 @@ void manifest_configure_sqlite(void)
 {
         /* Turn off SQLite's memory statistics, which take a global lock for each allocation. */
         (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+        /* A statement saves the pages that it changes. Once one statement exceeds this size, all later ones of
+         * its transaction write them to a file. The default of 64 KiB is too small for one entry's indexes.
+         * From 128 KiB on, SQLite fails to write that file, and reports a full disk. */
+        (void)sqlite3_config(SQLITE_CONFIG_STMTJRNL_SPILL, 124 << 10);
 }
 
 /* The SQL aggregate digest() is the exclusive or of one hash per row. Nodes compare their digests, so
