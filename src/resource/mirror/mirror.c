@@ -13,7 +13,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define EVENT_BURST_MAX_US 20000 /* maximum microseconds to wait for a burst of file events to end */
+#define EVENT_BURST_MAX_US      20000 /* maximum microseconds to wait for a burst of file events to end */
+#define FOREIGN_EVENTS_PAUSE_US 8000  /* microseconds between two reads of events for other directories */
 
 int64_t mirror_now_ms(void)
 {
@@ -93,17 +94,28 @@ static void wait_for_file_events_to_settle(const struct mirror *m)
         }
 }
 
+/* Reads the file events, and returns true if a path needs a scan. The events come from the whole file system.
+ * After a batch for other directories, a pause lets further events collect, so that their writer does not wake
+ * this thread with each system call. */
+static bool collect_changed_paths(struct mirror *m)
+{
+        wait_for_file_events_to_settle(m);
+        file_events_read(m->file_events, &m->dirty_paths);
+        if (path_set_has_entries(&m->dirty_paths))
+                return true;
+        usleep(FOREIGN_EVENTS_PAUSE_US);
+        return false;
+}
+
 /* Polls in short slices, because setting `stop`, `shutdown_requested` or `wake` does not interrupt poll(). */
 void mirror_wait_for_event(struct mirror *m, int ms)
 {
         for (int64_t until = mirror_now_ms() + ms, left = ms; left > 0 && !atomic_load(&m->stop);
              left = until - mirror_now_ms())
-                if (file_events_wait(m->file_events, span_ms(left < 50 ? left : 50))) {
-                        wait_for_file_events_to_settle(m);
+                if ((file_events_wait(m->file_events, span_ms(left < 50 ? left : 50)) &&
+                     collect_changed_paths(m)) ||
+                    atomic_load(&m->shutdown_requested) || atomic_exchange(&m->wake, false))
                         return;
-                } else if (atomic_load(&m->shutdown_requested) || atomic_exchange(&m->wake, false)) {
-                        return;
-                }
 }
 
 void mirror_wake_main_thread(struct mirror *m)

@@ -123,8 +123,8 @@ void mirror_register_replica_socket(struct mirror *m, int fd);
  * new, or if the replica's own address is no longer listed. */
 void mirror_set_primary_links(struct mirror *m, const struct ip *links, size_t count);
 void mirror_set_fork(struct mirror *m, struct mirror_fork_status fork);
-/* Waits up to `ms` milliseconds. Returns earlier if a file changes, a request for the primary arrives, or the
- * calling thread is told to stop. */
+/* Waits up to `ms` milliseconds. Returns earlier if a mirrored file changes, a request for the primary arrives,
+ * or the calling thread is told to stop. Adds the changed paths to `m->dirty_paths`. */
 void mirror_wait_for_event(struct mirror *m, int ms);
 /* Wakes the main thread, which then sends the status to haven-core. */
 void mirror_wake_main_thread(struct mirror *m);

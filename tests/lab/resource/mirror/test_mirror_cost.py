@@ -22,6 +22,14 @@ for i in range(300):
     os.write(fd, os.urandom(300 << 10))
     time.sleep(0.1)
 """
+# Appends a line every millisecond, for at most two minutes.
+LOGGER = """
+import os, sys, time
+fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
+for i in range(120000):
+    os.write(fd, b"line\\n")
+    time.sleep(0.001)
+"""
 
 
 def io_counter(s, node, name):
@@ -42,8 +50,12 @@ def cost(s, script):
     return written(s) - before
 
 
-def test_idle_replicas_do_not_keep_each_other_polling(cluster):
+@pytest.mark.parametrize("has_neighbor", [False, True], ids=["quiet", "beside-a-writer"])
+def test_idle_replicas_do_not_keep_each_other_polling(cluster, has_neighbor):
     s = Site(cluster, names=("alpha", "beta", "gamma"))
+    if has_neighbor:
+        s.c.machine("alpha").start("writer", "/usr/bin/python3", "-c", LOGGER, "/mnt/other.log")
+        wait_for(lambda: os.path.exists(s.c.machine("alpha").path("/mnt/other.log")), PATIENCE, "the writer has begun")
 
     def sent():
         with open("/proc/%d/net/snmp" % s.c.machine("alpha").init_pid, encoding="ascii") as f:
@@ -53,6 +65,22 @@ def test_idle_replicas_do_not_keep_each_other_polling(cluster):
     before, began = sent(), time.monotonic()
     time.sleep(3)  # the period that is measured
     assert (sent() - before) / (time.monotonic() - began) < 50, "TCP segments per second"
+
+
+def test_a_small_file_costs_the_primary_less_than_a_page(cluster):
+    s = Site(cluster)
+    s.sh("alpha", """for version in 1 2; do
+        deep=../$version/wp-content/plugins/catalog/vendor/payment-gateway/library/src; mkdir -p $deep
+        for i in $(seq 10000); do echo $version $i >$deep/PaymentMethodConfiguration$i.php; done; done""")
+    cost(s, "mv ../1 .")
+    before = io_counter(s, "alpha", "wchar")
+    cost(s, "mv ../2 .")
+    per_file = (io_counter(s, "alpha", "wchar") - before) / 10000
+    assert per_file < 4 * KIB, "bytes written to the manifest"
+    cost(s, "rm -r 1")  # The statements that follow are too large for SQLite's journal in memory.
+    s.haven("alpha", "move", "site", "beta")
+    s.sh("beta", "echo new >page")
+    s.wait_alike("beta")
 
 
 @pytest.mark.parametrize("fs", ["ext4", "xfs"])
