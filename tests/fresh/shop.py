@@ -40,6 +40,7 @@ class Shop:
         web1 = self.add_server("web1", 111)
         web1.sh("shop-files/install")
         self.php = "php%s-fpm" % web1.sh("ls /etc/php").stdout.strip()
+        self.plugin_version = 1
         self.visitors = visitors.Visitors(self.client)
         self.excused = {"post": [], "upload": []}  # the periods whose writes may be missing
         self.wait_served()

@@ -107,12 +107,14 @@ def deploy(shop):
 def update_plugin(shop):
     """WordPress shows its maintenance page meanwhile."""
     work = shop.lab.directory + "/plugin"
-    run(FILES + "/make-plugin", "2", work)
+    shop.plugin_version += 1
+    run(FILES + "/make-plugin", str(shop.plugin_version), work)
     with zipfile.ZipFile(shop.active().path("/var/tmp/catalog.zip"), "w") as archive:
         for name in run("find", work + "/catalog").split():
             archive.write(name, name.removeprefix(work))
-    assert shop.get("?update=2") == "updated"
-    assert shop.active().sh("grep -rl 'of version 2' /var/www/shop/wp-content/plugins/catalog | wc -l").stdout == "4000\n"
+    assert shop.get("?update=%d" % shop.plugin_version) == "updated"
+    updated = shop.active().sh("grep -rlw 'of version %d' /var/www/shop/wp-content/plugins/catalog" % shop.plugin_version).stdout
+    assert len(updated.splitlines()) == 4000
 
 
 for service in ("nginx", "php", "mariadb"):
