@@ -11,6 +11,7 @@
 Whatever a test leaves running, and however it ends, is gone after it. The addresses of a haven cluster are guarded:
 a second holder fails the test, unless it asked for an allowance."""
 import os
+import pathlib
 
 import pytest
 
@@ -20,6 +21,10 @@ from lab.haven import CALM, Cluster
 from lab.post import Post
 from lab.server import Servers
 from lab.switch import Switch
+
+# A failed assertion in a helper module beside the tests shows its values, as one in a test does.
+pytest.register_assert_rewrite(*(path.stem for path in pathlib.Path(__file__).parent.glob("*/**/*.py")
+                                 if path.parent.name not in ("lab", "explore") and not path.stem.startswith(("test_", "conftest"))))
 
 
 @pytest.hookimpl(hookwrapper=True)
