@@ -42,7 +42,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         except (AssertionError, KeyError, ValueError) as e:
             status, answer = 400, {"error": repr(e)}
         if status < 300:
-            print(json.dumps([api.__name__ if api else self.path[5:], json.loads(body) if api else body]), flush=True)
+            print(json.dumps([api.__name__ if api else self.path[5:], json.loads(body) if api else body]) + "\n", end="", flush=True)
         self.send_response(status)
         self.end_headers()
         self.wfile.write(json.dumps(answer).encode())

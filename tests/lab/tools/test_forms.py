@@ -31,7 +31,7 @@ def resolve(address):
         s.sendto(query[:2] + bytes.fromhex("81800001000100000000") + question + bytes.fromhex("c00c000100010000003c00040a00006f"), peer)
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        print(self.rfile.read(int(self.headers["Content-Length"])).decode().strip(), flush=True)
+        print(self.rfile.read(int(self.headers["Content-Length"])).decode().strip() + "\\n", end="", flush=True)
         self.send_response(204)
         self.end_headers()
     def log_message(self, *_):
