@@ -13,7 +13,8 @@
 void mysqld_gtids_clear(struct mysqld_gtids *s)
 {
         free(s->range);
-        *s = (struct mysqld_gtids){0};
+        s->range = NULL;
+        s->count = 0;
 }
 
 static void append_range(struct mysqld_gtids *s, const struct mysqld_gtid_range *range)

@@ -5,6 +5,7 @@
 #include "base/array.h"
 #include "base/text.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <netinet/in.h>
@@ -391,6 +392,7 @@ static int parse_netmask(struct ldirectord_parser *parser, const char *value)
 static int parse_real_server(struct ldirectord_parser *parser, const struct ldirectord_keyword *keyword,
                              const char *value)
 {
+        assert(parser->service);
         struct ldirectord_address_context at = {parser, parser->service->family};
         int error = validate_family(parser, keyword);
         struct ldirectord_server *s =

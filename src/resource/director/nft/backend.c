@@ -351,7 +351,7 @@ static struct named_server *index_servers_by_name(struct lb_table *t, size_t *re
 
 static void parse_counter_line(const struct named_server *all, size_t count, const char *line, uint64_t ms)
 {
-        struct named_server sought;
+        struct named_server sought = {0};
         unsigned long long made;
         unsigned active, inactive;
 
