@@ -171,12 +171,22 @@ def test_a_disk_that_is_used_stays_whatever_the_file_says(pair, rows):
     pair.wait_in_step(owner)
 
 
-def test_a_replica_that_was_promoted_by_hand_does_not_take_over(pair, rows):
+def pause_during_get_gi(guest):
+    """Suspends haven-data after its next `drbdadm get-gi` has read the metadata, and before it can see the result."""
+    guest.run("""real=$(readlink -f $(command -v drbdadm)); mv $real /tmp/drbdadm
+printf '%s\\n' '#!/bin/sh' '/tmp/drbdadm "$@" || exit' \\
+    "case \\$* in *get-gi*) mv /tmp/drbdadm $real; pkill -STOP -x haven-data; touch /tmp/paused;; esac" >$real
+chmod +x $real; pkill -KILL -x haven-data
+until [ -e /tmp/paused ]; do sleep 0.2; done; rm /tmp/paused""", timeout=120)
+
+
+@pytest.mark.parametrize("pause", [lambda guest: guest.run("pkill -STOP -x haven-data"), pause_during_get_gi], ids=["idle", "reading"])
+def test_a_replica_that_was_promoted_by_hand_does_not_take_over(pair, rows, pause):
     """The primary fails at the same time, so the replica is still recorded as synchronous."""
     owner, other = pair.roles()
     there = pair.guests[other]
     rows.wait_more(pair.story)
-    there.run("pkill -STOP -x haven-data")
+    pause(there)
     pair.guests[owner].kill()
     there.run(WRITE_ALONE % "by-hand", timeout=120)
     there.run("pkill -CONT -x haven-data")

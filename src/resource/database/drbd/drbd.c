@@ -211,12 +211,20 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
         data_state_save(&d->settings, &d->persistent);
 }
 
+static enum data_step_result start_metadata_probe(struct data_context *d, struct drbd_engine *drbd)
+{
+        drbd->probed_state = drbd->state;
+        return start_drbdadm(d, "get-gi", NULL);
+}
+
 /* Processes the output of `get-gi`: the generation identifiers, or nothing if there is no metadata. */
 static bool handle_metadata_probe_result(struct data_context *d, struct drbd_engine *drbd)
 {
         uint64_t generation[DRBD_GENERATION_COUNT];
 
-        drbd->probed_state = drbd->state;
+        /* The device was promoted outside haven meanwhile, so the output may describe the earlier data. */
+        if (drbd->state.primary && !drbd->probed_state.primary)
+                return true;
         drbd->resize_checked = false;
         drbd->probe_next = data_now_ms() + METADATA_PROBE_INTERVAL_MS;
         for (const char *at = d->job.output_tail; *at; at += strcspn(at, "\n"), at += *at == '\n')
@@ -365,7 +373,7 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
         unsigned long long missing = (unsigned long long)(drbd->state.out_of_sync_bytes >> 20);
 
         if (drbd->state.disk >= DRBD_DISK_INCONSISTENT && has_changed_since_probe(drbd))
-                return start_drbdadm(d, "get-gi", NULL);
+                return start_metadata_probe(d, drbd);
         /* The data was marked as invalid, but DRBD has resynchronized it so quickly that this node never left
          * the synchronous set. Mark the data as valid again. */
         if (d->persistent.unproven && !drbd->state.primary && drbd_is_peer_connected(drbd) &&
@@ -504,7 +512,7 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
         if (!drbd->probed && !drbd->state.exists && !drbd->resize_checked)
                 return start_drbdadm(d, "check-resize", NULL);
         if (!drbd->probed && (!drbd->state.exists || drbd->state.disk >= DRBD_DISK_INCONSISTENT))
-                return start_drbdadm(d, "get-gi", NULL);
+                return start_metadata_probe(d, drbd);
         if (!drbd->has_metadata && !drbd->state.exists)
                 return create_metadata(d, drbd);
         return DATA_STEP_NEXT;

@@ -28,7 +28,7 @@ struct drbd_engine {
         /* The disk holds older data than it once did: its metadata lacks the DRBD generation identifier that
          * haven's state file records. */
         bool data_outdated;
-        /* State of the device when `drbdadm get-gi` last read the metadata. */
+        /* State of the device when `drbdadm get-gi` was last started. */
         struct drbd_state probed_state;
         /* haven-data has been running since the last get-gi, and has not seen the device as primary. */
         bool stayed_secondary;
