@@ -142,7 +142,7 @@ int main(int argc, char **argv)
         static struct machine machine[MACHINES_MAX];
         struct pollfd watch[MACHINES_MAX + 1];
         struct sched_param priority = {.sched_priority = 80};
-        int count = argc - 1;
+        int count = argc - 1, home = open("/proc/self/ns/net", O_RDONLY | O_CLOEXEC);
         unsigned long asked = 0;
 
         if (count < 1 || count > MACHINES_MAX) {
@@ -158,6 +158,12 @@ int main(int argc, char **argv)
                 machine[i] = (struct machine){argv[i + 1], listen_in(equals + 1)};
                 watch[i] = (struct pollfd){.fd = machine[i].fd, .events = POLLIN};
         }
+        /* The removal of a machine kills the processes in its namespace. */
+        if (setns(home, CLONE_NEWNET) == -1) {
+                perror("watcher: cannot return to its own namespace");
+                return 1;
+        }
+        close(home);
         watch[count] = (struct pollfd){.fd = STDIN_FILENO, .events = POLLIN};
         if (mlockall(MCL_CURRENT | MCL_FUTURE) == -1 || sched_setscheduler(0, SCHED_FIFO, &priority) == -1)
                 perror("watcher: the stamps may be late");
