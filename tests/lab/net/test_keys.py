@@ -6,6 +6,7 @@ import pytest
 from key_files import Keys
 from lab import now, wait_for
 from lab.haven import haven_program, run
+from lab.status import link_states
 from lab.witness import Witness
 
 
@@ -47,6 +48,9 @@ def test_the_key_of_a_running_pair_is_changed_and_nobody_is_missed(cluster, prob
     c.start()
     client = prober(c.address)
     client.wait_answer()
+    # A packet that still waits for ARP could arrive after its key has been removed.
+    wait_for(lambda: all(link_states(c[name].status(), peer) == ["up", "up"] for name, peer in (("alpha", "beta"), ("beta", "alpha"))),
+             30, "both links are up")
     begin, held = c.wait_quiet(client, 0.3), c.epochs()
     change(c, keys)
     end = c.wait_quiet(client, 1)
