@@ -244,13 +244,11 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                 /* Do not reword "unknown command" here or " takes no member " in parse_params(). Older
                  * clients recognize these errors by searching for those strings. */
                 result = API_ERROR_UNKNOWN_COMMAND;
-                snprintf(
-                        error, REQUEST_ERROR_SIZE,
-                        "unknown command '%.40s'; this havend knows: status watch "
-                        "events explain move stop start clear standby online maintenance reload confirm "
-                        "fence confirm-off restart ack silence disable enable checks lvs drain undrain drill "
-                        "unlock foresee database detach",
-                        name);
+                size_t used = text_format(error, REQUEST_ERROR_SIZE,
+                                          "unknown command '%.40s'; this havend knows:", name);
+                for (size_t i = 0; i < ARRAY_SIZE(request_types); i++)
+                        used += text_format(error + used, REQUEST_ERROR_SIZE - used, " %s",
+                                            request_types[i].name);
         } else {
                 r.type = (enum request_type)kind;
                 result = parse_params(json, &r, error);
