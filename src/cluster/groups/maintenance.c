@@ -202,8 +202,7 @@ static enum group_state state_with_reason(struct state_reason *r, enum group_sta
                                           enum reason_code code, const char *before, const char *node,
                                           const char *after)
 {
-        r->code = code;
-        text_format(r->text, sizeof(r->text), "%s%s%s", before, node, after);
+        state_reason_set(r, code, "%s%s%s", before, node, after);
         return state;
 }
 
