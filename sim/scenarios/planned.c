@@ -73,6 +73,31 @@ static void test_failback_needs_verified_target(struct scenario_context *s)
         scenario_expect_holder(s, 0, ALPHA);
 }
 
+/* With alpha in standby, group0 prefers beta in configuration 0, and gamma in configuration 2. */
+static void test_change_waits_for_reload_of_target(struct scenario_context *s)
+{
+        uint8_t target = world_leader(s->w) == GAMMA ? BETA : GAMMA, source = BETA + GAMMA - target;
+        uint32_t file = target == GAMMA ? 2 : 0;
+
+        for (uint8_t node = 0; node < 3; node++)
+                world_configure_node(s->w, node, 2 - file, true);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, SPAN_ZERO);
+        scenario_run_for(s, span_s(3));
+        world_configure_node(s->w, ALPHA, file, true);
+        world_configure_node(s->w, source, file, true);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, source);
+        switch (s->seed % 5) {
+        case 0: world_configure_node(s->w, target, file, true); break;
+        case 1: world_power_off(s->w, source); break;
+        case 2: world_fail_group(s->w, source, 0); break;
+        case 3: scenario_move_group(s, 0, target); break;
+        default: scenario_run_for(s, span_s(8)); /* The target never reloads. */
+        }
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, target);
+}
+
 static void test_promotion_is_finished(struct scenario_context *s)
 {
         uint8_t next = s->seed % 2 ? ALPHA : GAMMA;
@@ -240,6 +265,10 @@ const struct scenario scenarios_planned[] = {
          "a failback waits for the checks of the target",
          {.nodes = 3},
          test_failback_needs_verified_target},
+        {"planned-change-target",
+         "a change of the configuration moves a running group only after the target has reloaded",
+         {.nodes = 3},
+         test_change_waits_for_reload_of_target},
         {"planned-promotion",
          "a promotion is finished before the group moves again",
          {.nodes = 3, .replicated = 1, .slow_databases = true},

@@ -113,6 +113,24 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
                eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, expected));
 }
 
+/* Returns whether to delay the move of groups that could keep running, because the target has yet to load a
+ * change and would start their former definitions. The wait ends when the difference is reported. */
+static bool should_await_reload(const struct cluster *c, const struct placement *p)
+{
+        if (p->to == NODE_NONE || p->reason == PLACEMENT_MANUAL_MOVE || !cluster_config_differs(c, p->to) ||
+            c->peer[p->to].mismatch_logged)
+                return false;
+        for (uint64_t unit = p->unit; unit; unit &= unit - 1) {
+                uint8_t g = (uint8_t)__builtin_ctzll(unit), owner = group_assignment(c, g)->owner;
+                if (owner == NODE_NONE || owner == p->to || !group_is_running_on(c, g, owner))
+                        return false;
+                enum eligibility e = eligibility_of_node(c, g, owner);
+                if (e != ELIGIBILITY_OK && e != ELIGIBILITY_NOT_LISTED)
+                        return false;
+        }
+        return true;
+}
+
 /* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
  * another group is waiting for it to leave. This keeps two groups from waiting for each other. */
 static bool must_leave_node(enum placement_reason why)
@@ -315,7 +333,7 @@ static void place_colocated_groups(struct cluster *c, const struct placement_que
         bool now = p->to != NODE_NONE && !node_owns_all_groups(c, unit, p->to) && may_move_now(c, q, unit, p);
 
         cancel_stalled_move(c, p);
-        if (should_await_ready_nodes(c, q, p))
+        if (should_await_ready_nodes(c, q, p) || should_await_reload(c, p))
                 return;
         if (failure_policy_forbids_move(c, unit, p->reason))
                 return;
