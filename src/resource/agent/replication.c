@@ -145,9 +145,11 @@ static void ask_redis(void)
                 text_copy(error, sizeof(error), "the full copy of the primary's data has not finished");
         else if (!field_equals("master_link_status", "up"))
                 text_format(error, sizeof(error), "the link to %s is down", get_field("master_host", value));
-        print_answer(field_equals("master_link_down_since_seconds", "-1") && !strstr(output, ":keys=") &&
-                             field_equals("loading", "0"),
+        bool never_linked = field_equals("master_link_down_since_seconds", "-1");
+        print_answer(never_linked && !strstr(output, ":keys=") && field_equals("loading", "0"),
                      get_field("master_replid", value), get_number("master_repl_offset"), error);
+        if (field_equals("role", "slave") && !never_linked)
+                puts(AGENT_HAS_COPY);
 }
 
 /* --- PostgreSQL --- */

@@ -1,6 +1,8 @@
 /* Asks the local server of a promotable agent about its replication. This code runs in haven-agent. */
 #pragma once
 
+#define AGENT_HAS_COPY "has-copy"
+
 /* The role of the server. QUERY_DEMOTED asks for the last position that it wrote as the primary. */
 enum replication_query { QUERY_REPLICA, QUERY_PRIMARY, QUERY_DEMOTED };
 
@@ -9,5 +11,6 @@ enum replication_query { QUERY_REPLICA, QUERY_PRIMARY, QUERY_DEMOTED };
  *
  * REPLICATING is 1 if the server receives and applies a primary's changes; otherwise REASON says why not.
  * EMPTY is 1 if the server has no data and has never received any. HISTORY and OFFSET are the position that a
- * primary has written, or that a replica has applied. */
+ * primary has written, or that a replica has applied. The line AGENT_HAS_COPY follows if a Redis replica has
+ * copied a primary's data since its start. */
 void agent_print_replication(const char *agent, enum replication_query query);

@@ -168,9 +168,13 @@ def test_crashes_of_a_redis_primary_never_empty_the_replica(start):
 
 
 @needs_redis
-def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_starting(start):
+@pytest.mark.parametrize("has_snapshot", [False, True], ids=["empty", "old-snapshot"])
+def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_starting(start, has_snapshot):
     """The agent's start action continues for two seconds after the replica has copied the data."""
     c, first, second = start_redis(start)
+    if has_snapshot:
+        fill(c[first], 1, 10)
+        redis(c[first], "save")
     fill(c[first], 1, 100)
     before = redis(c[first], "info stats | grep sync_full")
     c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
@@ -180,6 +184,24 @@ def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_startin
     c.wait_group("db", second, timeout=120)
     wait_replica(c, first)
     assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
+
+
+@needs_redis
+def test_starting_redis_replica_without_a_copy_gives_way_to_the_crashed_primary(start):
+    c, first, second = start_redis(start, "start-timeout = 1h")
+    fill(c[first], 1, 10)
+    wait_for(lambda: redis(c[second], "dbsize") == "10", 60, "the replica has the keys")
+    redis(c[second], "save")
+    redis(c[first], "config set repl-diskless-sync-delay 3600")
+    redis(c[first], "config set repl-backlog-size 1")
+    c[second].sh("kill -STOP $(cat /var/run/redis/redis-server.pid)")
+    redis(c[first], "client kill type replica")
+    fill(c[first], 1, 10000)
+    redis(c[first], "save")
+    c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    wait_for(lambda: "state=wait_bgsave" in redis(c[first], "info replication"), 60, "the restarted replica waits for a full copy")
+    c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    wait_for(lambda: [redis(c[name], "dbsize") for name in PAIR] == ["10000"] * 2, 120, "both servers have the primary's keys", 0.5)
 
 
 @needs_redis

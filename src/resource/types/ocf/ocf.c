@@ -482,7 +482,7 @@ void ocf_abort_action(struct resource *r)
                 o->adjustment = "monitor";
                 o->on_adjusted = NULL;
         }
-        if (o->p.step == PROGRAM_ADJUSTING)
+        if (o->p.step == PROGRAM_ADJUSTING || o->p.step == PROGRAM_STARTING)
                 action_terminate(o->p.action);
 }
 

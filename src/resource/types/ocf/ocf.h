@@ -14,7 +14,7 @@ typedef void ocf_action_fn(void *user, const char *error);
  * called before this function returns. */
 void ocf_run_action(struct resource *r, const char *action, span timeout,
                     const struct ocf_notification *notification, ocf_action_fn *on_done);
-/* Terminates a running health check, or an action of ocf_run_action(), which then fails. */
+/* Terminates a running health check, start action, or action of ocf_run_action(), which then fails. */
 void ocf_abort_action(struct resource *r);
 /* Returns true while the agent is running, or a start, stop or probe is in progress. */
 bool ocf_is_busy(const struct resource *r);

@@ -93,6 +93,10 @@ static void on_unexpected_state(struct promotable_resource *p, const char *text)
 
 static void on_start_failed(struct promotable_resource *p, enum resource_event event, const char *text)
 {
+        if (ocf_replication_has_asked_orphan(p) && p->replication.has_copy) {
+                promotable_set_role(p, ROLE_UNKNOWN); /* See abort_wait_for_lost_primary(). */
+                return;
+        }
         p->start_failures += p->start_failures < RETRY_MULTIPLIER_MAX;
         p->failed_at = instant_now();
         promotable_set_role(p, ROLE_FAILED);
@@ -504,14 +508,23 @@ static void update_status_detail(struct promotable_resource *p)
 }
 
 /* A Redis replica waits for its primary in its start and after the primary's promotion. If that primary has gone,
- * the wait would delay the failover until the action's timeout. */
+ * the wait would delay the failover until the action's timeout. A starting replica may already hold the only
+ * copy of the data in its memory. Such a server keeps running, and a probe finds it. */
 static void abort_wait_for_lost_primary(struct promotable_resource *p)
 {
-        if (promotion_find_primary(p) >= 0)
-                return;
-        if (p->standing == STANDING_STALE && p->instance->state == RESOURCE_STARTING)
-                promotable_abort_change(p);
-        if (p->joining_primary) {
+        bool has_primary = promotion_find_primary(p) >= 0;
+
+        if (has_primary || p->standing != STANDING_STALE || p->instance->state != RESOURCE_STARTING)
+                p->orphaned_at = INSTANT_LONG_AGO;
+        else if (p->orphaned_at.us == INSTANT_LONG_AGO.us)
+                p->orphaned_at = instant_now();
+        if (ocf_replication_has_asked_orphan(p)) {
+                if (p->replication.has_copy)
+                        ocf_abort_action(p->instance);
+                else
+                        promotable_abort_change(p);
+        }
+        if (p->joining_primary && !has_primary) {
                 p->joining_primary = false;
                 ocf_abort_action(p->instance);
         }

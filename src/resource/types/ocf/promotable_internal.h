@@ -39,7 +39,7 @@ struct replication_state {
         instant query_started, query_ended;
         /* The last answer of the local server, and the start of the query that it belongs to. */
         instant answered;
-        bool replicating, empty;
+        bool replicating, empty, has_copy;
         struct replication_position position;
         char error[AGENT_TEXT_SIZE]; /* Why the server does not replicate. */
         instant failing_since;       /* When the replica was first seen not to replicate, or 0. */
@@ -93,6 +93,7 @@ struct promotable_resource {
         instant polled_at;       /* The last health check that was run to get a promotion score. */
         instant primary_seen_at; /* When a primary was last seen, or the local instance was not running. */
         instant deferring_since; /* When this instance began to give way to another one, or 0. */
+        instant orphaned_at;     /* When the starting replica lost its primary, or 0. */
         struct replication_state replication;
 
         /* The group can free the resource during any report, so reports wait for promotable_step(). */
@@ -177,6 +178,8 @@ bool promotion_has_candidate(const struct promotable_resource *p);
 void ocf_replication_step(struct promotable_resource *p);
 /* Returns true if the local server has been asked since the last primary was seen, or cannot be asked. */
 bool ocf_replication_is_current(const struct promotable_resource *p);
+/* Returns true if the starting replica has been asked since it lost its primary. */
+bool ocf_replication_has_asked_orphan(const struct promotable_resource *p);
 /* Returns true if the local server leaves haven's queries unanswered. A refusal is an answer. */
 bool ocf_replication_is_unanswered(const struct promotable_resource *p);
 /* Begins to hand over after a demotion, if that is part of a planned operation. */

@@ -12,6 +12,7 @@
 #include "resource/types/ocf/promotable_internal.h"
 
 #include "base/text.h"
+#include "resource/agent/replication.h"
 #include "resource/types/ocf/accept_loss.h"
 #include "resource/types/ocf/crm_tools.h"
 
@@ -153,6 +154,7 @@ static void on_query_done(void *user, const struct action_result *result)
                 ocf_set_unresponsive(p->instance, s->timed_out && p->role == ROLE_PROMOTED);
         s->replicating = ok && replicating;
         s->empty = ok && empty;
+        s->has_copy = ok && strstr(result->output, "\n" AGENT_HAS_COPY);
         if (ok) {
                 text_format(s->error, sizeof(s->error), "%.*s", (int)strcspn(result->output + at, "\n"),
                             result->output + at);
@@ -196,6 +198,12 @@ static void start_query(struct promotable_resource *p, const char *command, int 
 bool ocf_replication_is_current(const struct promotable_resource *p)
 {
         return p->server == AGENT_SERVER_NONE || instant_before(p->primary_seen_at, p->replication.answered);
+}
+
+bool ocf_replication_has_asked_orphan(const struct promotable_resource *p)
+{
+        return p->orphaned_at.us != INSTANT_LONG_AGO.us &&
+               instant_reached(p->replication.answered, p->orphaned_at);
 }
 
 bool ocf_replication_is_unanswered(const struct promotable_resource *p)
@@ -391,4 +399,6 @@ void ocf_replication_step(struct promotable_resource *p)
                 watch_primary(p);
         else if (p->role == ROLE_UNPROMOTED)
                 watch_replica(p, primary >= 0);
+        else if (!s->query && instant_before(s->answered, p->orphaned_at))
+                start_query(p, "replica", -1);
 }
