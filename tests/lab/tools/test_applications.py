@@ -80,6 +80,22 @@ def test_what_runs_with_a_group_is_killed_at_the_leases_end(cluster, tmp_path):
     wait_for(lambda: not alpha.pids("sleep"), 10, "all of it to be killed")
 
 
+def test_suspended_run_delays_a_move_only_for_its_grace_period(cluster, tmp_path):
+    c = cluster(timing=NO_DEATH)
+    c.start()
+    begun, finished = tmp_path / "begun", tmp_path / "finished"
+    alpha = c.machine("alpha")
+    suspended = runner(c, "alpha", "suspended", "--grace", "1s", "web", "--", "tail", "-f", "/dev/null")
+    slow = runner(c, "alpha", "slow", "--grace", "1h", "web", "--", "sh", "-c",
+                  "trap 'sleep 5; echo >%s; exit' TERM; echo >%s; sleep 1000 & wait" % (finished, begun))
+    wait_for(lambda: begun.exists() and alpha.pids("tail"), 10, "both jobs have begun")
+    suspended.signal(signal.SIGSTOP)
+    c.haven("move", "web", "beta", "--no-wait")
+    c.wait_group("web", "beta")
+    assert not alpha.pids("tail")
+    assert finished.exists() and slow.wrapper.wait(60) == 124, "the other job keeps its longer grace period"
+
+
 def test_who_may_look_looks_and_who_may_order_is_on_record(cluster):
     c = cluster(timing=NO_DEATH)
     c.text = c.text.replace("cluster lab {", "cluster lab {\n    operators = {@1234}\n    viewers = {4321}")

@@ -30,7 +30,10 @@ struct run_commands {
         size_t count;
         /* The groups that will be stopped when their `haven run` programs have exited. IDs are stored because
          * a reload can change the indices. */
-        uint32_t stopping[GROUPS_MAX];
+        struct {
+                uint32_t id;
+                instant since;
+        } stopping[GROUPS_MAX];
 };
 
 static int open_lock_file(const struct core *core)
@@ -79,24 +82,34 @@ void core_run_commands_close(struct core *core)
         core->runs = NULL;
 }
 
-static bool is_locked(int fd, uint32_t group)
+static bool is_locked(int fd, off_t offset)
 {
-        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = group, .l_len = 1};
+        struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = offset, .l_len = 1};
 
         return fd != -1 && fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-static bool has_running_commands(const struct run_commands *r, uint32_t group)
+static bool has_lock_at(const struct run_commands *r, off_t offset)
 {
-        return is_locked(r->fd, group) || is_locked(r->unlinked_fd, group);
+        return is_locked(r->fd, offset) || is_locked(r->unlinked_fd, offset);
+}
+
+/* Returns whether the grace periods of all commands have ended. A `haven run` that still exists then is suspended
+ * or hung. One that has no cgroup, or is of an earlier release, publishes no grace period. */
+static bool is_grace_over(const struct run_commands *r, uint32_t group, instant since)
+{
+        off_t start = run_commands_grace_offset(group);
+
+        return has_lock_at(r, start) &&
+               !has_lock_at(r, start + span_between(since, instant_now()).us / span_s(1).us);
 }
 
 bool core_has_run_commands(const struct core *core, int group)
 {
-        return has_running_commands(core->runs, core->config->group[group].id);
+        return has_lock_at(core->runs, core->config->group[group].id);
 }
 
-/* Kills any processes that a killed `haven run` has left behind. */
+/* Kills any processes that a killed or suspended `haven run` has left behind. */
 static void kill_leftover_processes(const struct core *core, int group)
 {
         char path[CGROUP_PATH_SIZE];
@@ -116,7 +129,7 @@ static void stop_group_now(struct core *core, int group)
  * always false once this node's lease has expired. */
 static bool must_wait_for_commands(struct core *core, uint32_t group)
 {
-        return has_running_commands(core->runs, group) &&
+        return has_lock_at(core->runs, group) &&
                !instant_reached(instant_now(), shared_state_lease_end(core->inherited.shared));
 }
 
@@ -132,9 +145,10 @@ static void on_poll_timer(uv_timer_t *timer)
         struct core *core = r->core;
 
         for (size_t i = r->count; i-- > 0;) {
-                uint32_t id = r->stopping[i];
+                uint32_t id = r->stopping[i].id;
                 int group = core_group_index(core->config, id);
-                if (must_wait_for_commands(core, id) || must_wait_for_drain(core, group))
+                if ((must_wait_for_commands(core, id) && !is_grace_over(r, id, r->stopping[i].since)) ||
+                    must_wait_for_drain(core, group))
                         continue;
                 r->stopping[i] = r->stopping[--r->count];
                 if (group >= 0)
@@ -150,7 +164,7 @@ void core_stop_group_after_commands(struct core *core, int group)
         struct run_commands *r = core->runs;
 
         for (size_t i = 0; i < r->count; i++)
-                if (r->stopping[i] == g->id)
+                if (r->stopping[i].id == g->id)
                         return;
         if (must_wait_for_commands(core, g->id)) {
                 core_log_event(
@@ -160,7 +174,8 @@ void core_stop_group_after_commands(struct core *core, int group)
                 stop_group_now(core, group);
                 return;
         }
-        r->stopping[r->count++] = g->id;
+        r->stopping[r->count].id = g->id;
+        r->stopping[r->count++].since = instant_now();
         uv_timer_start(&r->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
 }
 

@@ -416,7 +416,6 @@ static void run_child_start(struct run_context *r, const char *directory)
 {
         struct run_child *c = &r->child;
 
-        run_cgroup_create(c, directory, r->name);
         run_become_subreaper(c);
         set_environment(r->name, &r->role);
         c->shares_terminal = has_terminal();
@@ -632,10 +631,25 @@ static bool is_command_finished(const struct run_context *r)
         return exited && (!has_orphans || r->child.killed || instant_reached(instant_now(), r->grace_end));
 }
 
-/* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
- * `haven`. */
-static int run_supervise_command(struct run_context *r, const char *directory)
+/* Permits havend to kill the command shortly after the grace period, in case this process is suspended or hangs.
+ * That requires a cgroup. Without this lock, havend waits until the command has exited. */
+static void publish_grace_period(const struct run_context *r, int fd)
 {
+        struct flock lock = {.l_type = F_RDLCK,
+                             .l_whence = SEEK_SET,
+                             .l_start = run_commands_grace_offset(text_hash(r->name)),
+                             .l_len = r->grace.us / span_s(1).us + 2};
+
+        if (fd != -1 && r->child.cgroup[0])
+                (void)fcntl(fd, F_OFD_SETLK, &lock);
+}
+
+/* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
+ * `haven`. `lock_fd` is RUN_COMMANDS_LOCK_FILE, or -1 for `haven lock`. */
+static int run_supervise_command(struct run_context *r, const char *directory, int lock_fd)
+{
+        run_cgroup_create(&r->child, directory, r->name);
+        publish_grace_period(r, lock_fd);
         run_child_start(r, directory);
         for (instant due = next_wakeup_time(r); !is_command_finished(r); due = next_wakeup_time(r)) {
                 run_wait_for_event(r, r->child.killed ? INSTANT_NEVER : due);
@@ -810,7 +824,7 @@ static int run_while_group_active(struct run_context *r, const char *directory, 
         int error = run_refresh_ownership(r);
         cli_report_role_error(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)
-                return run_supervise_command(r, directory);
+                return run_supervise_command(r, directory, lock);
         if (!error && r->role.node[0] && run_node_has_lease(directory))
                 return run_report_conflict(r);
         return CLI_PROGRAM_NOT_RUN;
@@ -894,7 +908,7 @@ static int acquire_lock_and_run(struct run_context *r, const char *directory, bo
         for (;;) {
                 int error = run_refresh_ownership(r);
                 if (r->role.state == HAVEN_ACTIVE)
-                        return run_supervise_command(r, directory);
+                        return run_supervise_command(r, directory, -1);
                 if (r->role.state == HAVEN_AWAY &&
                     !error) { /* The lock was granted, but was lost before the command started. */
                         haven_unlock(r->haven, r->name + 1);
