@@ -321,6 +321,9 @@ struct last_sync_set replication_last_known_set(const struct cluster *c, const s
  * Returns false if this exit is already known. */
 bool replication_record_primary_exit(struct cluster *c, uint8_t g, const struct assignment *a);
 bool replication_has_primary_just_exited(const struct cluster *c, uint8_t g, uint8_t node);
+/* Returns whether the node owns the group under `a`, and has completed its promotion. `a` may be NULL. */
+bool replication_is_running_primary(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                    uint8_t node);
 bool replication_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a);
 enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, uint8_t node);

@@ -22,6 +22,17 @@ drbdadm primary --force files &
 until grep -q ro:Primary /proc/drbd; do pkill -x haven-drbd; sleep 1; done
 wait
 yes %s | dd of=/dev/drbd0 bs=4k seek=5000 count=8 iflag=fullblock oflag=direct"""
+# Delays the next promotion for half a minute, or until the peer has connected.
+SLOW_PROMOTION = """real=$(readlink -f $(command -v drbdadm)); mv $real /tmp/drbdadm
+cat >$real <<END; chmod +x $real
+#!/bin/sh
+case \\$* in *" primary "*)
+    mv /tmp/drbdadm $real
+    for i in 1 2 3 4 5 6; do grep -q ro:Secondary/Secondary /proc/drbd || sleep 5; done
+    exec $real "\\$@";;
+esac
+exec /tmp/drbdadm "\\$@"
+END"""
 
 
 @pytest.fixture(scope="module")
@@ -196,7 +207,7 @@ def test_a_replica_that_was_promoted_by_hand_does_not_take_over(pair, rows, paus
     wait_for(decided, 120, pair.story, 0.5)
     assert pair.status(other)["state"] != "started"
     pair.guests[owner].boot()
-    pair.start(owner)
+    pair.start(owner, SLOW_PROMOTION)
     pair.wait_on(owner)
     pair.wait_in_step(owner)
     rows.wait_more(pair.story)

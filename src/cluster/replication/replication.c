@@ -386,6 +386,8 @@ static struct replication_instructions build_replication_instructions(const stru
                 s.may_mark = in && (k->state == REPLICA_DATA_MARKED || k->was_out_of_sync ||
                                     may_mark_initial_data(c, g, a));
                 s.upstream = choose_upstream_node(c, g, a);
+                s.superseded =
+                        !in && a->owner != NODE_NONE && replication_is_running_primary(c, g, a, a->owner);
                 s.data_choice = a->data_choice;
                 s.stale = !knows_last_data_choice(c, g, a);
                 s.source = s.upstream == NODE_NONE && !holds_group(c, g) ? replication_choose_source(c, g, a)
@@ -410,7 +412,8 @@ static bool instructions_equal(const struct replication_instructions *a,
                a->may_mark == b->may_mark && a->initial_data == b->initial_data &&
                a->upstream == b->upstream && a->source == b->source && a->wait == b->wait &&
                a->may_join == b->may_join && a->strict == b->strict && a->asynchronous == b->asynchronous &&
-               epoch_equal(a->data_choice, b->data_choice) && a->stale == b->stale;
+               epoch_equal(a->data_choice, b->data_choice) && a->stale == b->stale &&
+               a->superseded == b->superseded;
 }
 
 void replication_update_instructions(struct cluster *c)

@@ -23,7 +23,8 @@ bool replication_is_supported(const struct cluster *c)
 
 /* --- Eligibility --- */
 
-static bool is_running_primary(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
+bool replication_is_running_primary(const struct cluster *c, uint8_t g, const struct assignment *a,
+                                    uint8_t node)
 {
         return a && a->owner == node && peer_holds_epoch(c, node, g, a->epoch) &&
                (cluster_group_report(c, node, g).state == OWNERSHIP_STARTED ||
@@ -177,7 +178,7 @@ static void choose_initial_data(struct cluster *c, uint8_t g, const struct assig
                 with |= state == REPLICA_DATA_NONE ? 0 : node_bit(node);
         }
         /* True if a reload has added replicated data to a running group. */
-        bool runs = a->owner != NODE_NONE && is_running_primary(c, g, a, a->owner);
+        bool runs = a->owner != NODE_NONE && replication_is_running_primary(c, g, a, a->owner);
         uint8_t node = with ? (uint8_t)__builtin_ctzll(with) : runs ? a->owner : first_eligible_node(c, g);
         if ((with & (with - 1)) == 0 && node != NODE_NONE &&
             (runs || !(group->never_promoted & node_bit(node))))
@@ -280,7 +281,7 @@ static bool is_data_initialized(const struct cluster *c, uint8_t g, const struct
 {
         bool alone = (a->sync_set & (a->sync_set - 1)) == 0;
 
-        return !alone || (a->owner != NODE_NONE && is_running_primary(c, g, a, a->owner) &&
+        return !alone || (a->owner != NODE_NONE && replication_is_running_primary(c, g, a, a->owner) &&
                           replication_node_report(c, a->owner, g).state == REPLICA_DATA_MARKED);
 }
 

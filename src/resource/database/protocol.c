@@ -332,6 +332,7 @@ static void map_desired_state(const struct codec *c, struct data_desired_state *
         JSON_MAP_BOOL(c->map, "manual_restart", want->manual_restart);
         JSON_MAP_BOOL(c->map, "evict", want->evict);
         JSON_MAP_BOOL(c->map, "stale", want->stale);
+        JSON_MAP_BOOL(c->map, "superseded", want->superseded);
         map_nodes(c, "source", &want->source, UNKNOWN_IS_IGNORED);
         if (!text_is_sanitized(want->document))
                 reject(c, "document", "contains control characters or invalid UTF-8");

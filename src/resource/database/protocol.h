@@ -21,7 +21,7 @@
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
  *                "choice": "5.64"|null, "stale": false, "source": ["gamma"], "evict": false,
- *                "manual_restart": false}
+ *                "manual_restart": false, "superseded": false}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
@@ -149,6 +149,7 @@ struct data_desired_state {
         uint64_t set;
         uint32_t serial;
         bool committed;
+        bool superseded; /* `owner` has completed its promotion, and this node is not in `set`. */
         /* This node is in the synchronous set `set`, so haven-data may mark the local data as up to date in
          * the marker file (persistent_state.h). haven-data must still check that the data has not been
          * restored or replaced (replication rule K7). */

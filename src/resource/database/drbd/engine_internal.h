@@ -33,10 +33,7 @@ struct drbd_engine {
         /* haven-data has been running since the last get-gi, and has not seen the device as primary. */
         bool stayed_secondary;
         bool wrote_alone; /* get-gi has shown a data generation that the peer does not have. */
-        /* Since when the peer has been the primary of `excluded_epoch` without this node; 0 if it is not. */
-        uint64_t excluded_since;
-        struct epoch excluded_epoch;
-        bool attached; /* The disk has been attached since the device was created. */
+        bool attached;    /* The disk has been attached since the device was created. */
         uint64_t connect_next, up_next, probe_next;
         unsigned failure_count;     /* Consecutive failed commands. */
         unsigned failed_promotions; /* Consecutive failed promotions. */

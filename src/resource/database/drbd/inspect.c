@@ -57,24 +57,13 @@ static bool drbd_query_state(const struct drbd_setup *at, const char *resource, 
 /* A replica keeps trying to connect for this long without a current cluster state, which is enough for an
  * election and too short for an operator's choice. */
 #define STALE_STATE_GRACE_MS 5000
-/* Time for the peer to complete its promotion after this node has left the synchronous set. */
-#define PEER_PROMOTION_MS 10000
-
-static void track_exclusion(const struct data_context *d, struct drbd_engine *drbd)
-{
-        if (d->desired.owner != drbd->setup.peer || (d->desired.set >> d->settings.self & 1) != 0)
-                drbd->excluded_since = 0;
-        else if (drbd->excluded_since == 0 || !epoch_equal(drbd->excluded_epoch, d->desired.epoch))
-                drbd->excluded_since = data_now_ms();
-        drbd->excluded_epoch = d->desired.epoch;
-}
 
 /* Returns true if DRBD could take this node's invalid data for the newer data, and overwrite the peer's. Once
  * the peer has been promoted alone, DRBD reports a split brain instead, which the peer wins. */
 static bool might_overwrite_peer(const struct data_context *d, const struct drbd_engine *drbd)
 {
         return d->persistent.unproven && drbd->wrote_alone && drbd->state.connection != DRBD_CONNECTED &&
-               (drbd->excluded_since == 0 || data_now_ms() < drbd->excluded_since + PEER_PROMOTION_MS);
+               !d->desired.superseded;
 }
 
 static void refresh_device_state(struct data_context *d, struct drbd_engine *drbd)
@@ -296,7 +285,6 @@ void drbd_inspect_device(struct data_context *d)
                                                      : data_now_ms();
         drbd_handler_accept_requests(&drbd->handler);
         refresh_device_state(d, drbd);
-        track_exclusion(d, drbd);
         if (drbd->state_valid) {
                 reply_to_fence_requests(d, drbd);
                 report_device_state(d, drbd);

@@ -218,6 +218,7 @@ static struct data_desired_state build_desired_state(const struct database_resou
                                        .source = k->source == NODE_NONE ? 0 : UINT64_C(1) << k->source,
                                        .choice = k->data_choice,
                                        .stale = k->stale,
+                                       .superseded = k->superseded,
                                        .begin = convert_bootstrap_mode(k->initial_data)};
 
         snprintf(w.document, sizeof(w.document), "%08x%02x%08x", k->version.term, k->version.author,
@@ -244,7 +245,7 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                epoch_equal(a->hung, b->hung) && a->strict == b->strict &&
                a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
-               strcmp(a->document, b->document) == 0;
+               a->superseded == b->superseded && strcmp(a->document, b->document) == 0;
 }
 
 static bool is_same_goal(const struct data_desired_state *a, const struct data_desired_state *b)
