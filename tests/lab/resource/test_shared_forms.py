@@ -162,6 +162,7 @@ class Form:
         for cable in self.cables.values():
             cable.mend()
         self.power_on(name)
+        self.c.wait_node(name, "online", timeout=90)
         self.c.wait_well(90)
 
     def type(self, page):

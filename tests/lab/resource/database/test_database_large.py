@@ -77,7 +77,7 @@ def test_large_database_is_copied_and_fails_over(request, lab, engine):
     c.witness.wait_state("lab", "voter", timeout=60)
     copied = now()
 
-    c.haven("move", GROUP, "beta")
+    c.move_when_fit(GROUP, "beta")
     switchover = writer.longest(copied, writer.wait_commit().arrived)
     wait_primary(c, "beta")
     with lab.replication_held(c.machine("beta")):
