@@ -190,10 +190,13 @@ def test_a_patch_that_a_power_cut_interrupts_is_undone(cluster):
 def test_a_new_file_passes_a_touch(cluster):
     s = Site(cluster, settings="loss = 5m")
     change(s, "truncate -s 2G film")
+    # A new file of zeros looks like a preallocated upload, which does not count as lag.
+    wait_for(lambda: os.path.exists(s.c.machine("beta").path(WWW + "/film")), PATIENCE, "the file has arrived")
     change(s, "touch film; echo paid >order")
+    touched = os.stat(s.c.machine("alpha").path(WWW + "/film")).st_mtime_ns
+    wait_for(lambda: os.stat(s.c.machine("beta").path(WWW + "/film")).st_mtime_ns == touched, PATIENCE, "the touch has arrived")
     order, film = (os.stat(s.c.machine("beta").path(WWW + name)) for name in ("/order", "/film"))
     assert order.st_ctime_ns < film.st_ctime_ns
-    assert film.st_mtime_ns == os.stat(s.c.machine("alpha").path(WWW + "/film")).st_mtime_ns
 
 
 @pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
