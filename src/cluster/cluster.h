@@ -530,7 +530,8 @@ struct replication_instructions {
         /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
          * group. */
         uint8_t upstream;
-        bool superseded; /* The owner has completed its promotion, and this node is not in `sync_set`. */
+        /* With `resyncs_on_connect`: the owner has completed its promotion, and this node is not in `sync_set`. */
+        bool superseded;
         /* While there is no primary, the replica from which to fetch missing writes, or NODE_NONE (replication
          * rule K14). */
         uint8_t source;

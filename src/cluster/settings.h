@@ -53,6 +53,8 @@ struct cluster_group {
         /* Each of the group's nodes has a copy of its data (replication/replication.c). Such a group cannot
          * also have `exclusive_data` or `everywhere` set. */
         bool replicated;
+        /* When two copies connect, they choose the direction of the resynchronization themselves. */
+        bool resyncs_on_connect;
         uint8_t sync_replicas_max; /* maximum number of synchronous replicas; 0: no limit */
         char position_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
         /* Mask of the asynchronous replicas, for which the primary's commits never wait (replication rule

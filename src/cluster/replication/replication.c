@@ -386,8 +386,8 @@ static struct replication_instructions build_replication_instructions(const stru
                 s.may_mark = in && (k->state == REPLICA_DATA_MARKED || k->was_out_of_sync ||
                                     may_mark_initial_data(c, g, a));
                 s.upstream = choose_upstream_node(c, g, a);
-                s.superseded =
-                        !in && a->owner != NODE_NONE && replication_is_running_primary(c, g, a, a->owner);
+                s.superseded = c->settings->group[g].resyncs_on_connect && !in && a->owner != NODE_NONE &&
+                               replication_is_running_primary(c, g, a, a->owner);
                 s.data_choice = a->data_choice;
                 s.stale = !knows_last_data_choice(c, g, a);
                 s.source = s.upstream == NODE_NONE && !holds_group(c, g) ? replication_choose_source(c, g, a)

@@ -149,7 +149,7 @@ struct data_desired_state {
         uint64_t set;
         uint32_t serial;
         bool committed;
-        bool superseded; /* `owner` has completed its promotion, and this node is not in `set`. */
+        bool superseded; /* For DRBD: `owner` has completed its promotion, and this node is not in `set`. */
         /* This node is in the synchronous set `set`, so haven-data may mark the local data as up to date in
          * the marker file (persistent_state.h). haven-data must still check that the data has not been
          * restored or replaced (replication rule K7). */
