@@ -148,7 +148,9 @@ static void ask_redis(void)
         bool never_linked = field_equals("master_link_down_since_seconds", "-1");
         print_answer(never_linked && !strstr(output, ":keys=") && field_equals("loading", "0"),
                      get_field("master_replid", value), get_number("master_repl_offset"), error);
-        if (field_equals("role", "slave") && !never_linked)
+        /* Only a recent link proves a copy. Instead of -1, an old server may count from 1970. */
+        if (field_equals("role", "slave") && !never_linked &&
+            get_number("master_link_down_since_seconds") < 86400)
                 puts(AGENT_HAS_COPY);
 }
 
