@@ -399,7 +399,7 @@ REMOVALS = [
     ("a group starts where it cannot be served yet", 34, "src/cluster/placement/eligibility.c",
      "                return ELIGIBILITY_NOT_READY;", "                return ELIGIBILITY_OK;", "failover-waits-only-for-switch"),
     ("the first with a carrier gets it before its owner can", 34, G,
-     "        if (should_await_ready_nodes(c, q, p))\n                return;\n", "", "switch-restart-moves-nothing"),
+     "should_await_ready_nodes(c, q, p) || ", "", "switch-restart-moves-nothing"),
     ("a late answer that it has started revives what is stopping", 35, "src/cluster/groups/ownership_event.c",
      "        case CLUSTER_EV_STARTED:\n"
      "                return (t->state == OWNERSHIP_STARTING || t->held) && t->freezing.phase == FREEZE_NONE &&\n"
