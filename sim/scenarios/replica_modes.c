@@ -332,6 +332,28 @@ static void test_primary_fails_during_handover(struct scenario_context *s)
         scenario_expect_writes(s, span_s(1));
 }
 
+static void test_primary_shuts_down_during_handover(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        scenario_run_for_fraction_of(s, span_ms(150));
+        world_shut_down_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(4));
+        scenario_expect_holder(s, 0, GAMMA);
+        scenario_expect_writes(s, span_ms(100));
+}
+
+static void test_shutdown_outlasts_failed_handover(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        world_cut_replication(s->w, ALPHA, GAMMA, true);
+        scenario_run_for(s, span_ms(80)); /* gamma lacks acknowledged writes, but still seems responsive */
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        world_shut_down_node(s->w, ALPHA);
+        scenario_run_for(s, span_s(16));
+        scenario_expect(s, strstr(world_drain_log(s->w), "left the cluster"), "alpha is still shutting down");
+}
+
 static void test_role_follows_never_promote(struct scenario_context *s)
 {
         make_beta_synchronous(s);
@@ -408,6 +430,10 @@ const struct scenario scenarios_replica_modes[] = {
          THREE_NODE_CONFIG(.one_sync_replica = true), test_handover_fails},
         {"handover-primary-fails", "K13: no write is lost if the primary fails during a handover",
          THREE_NODE_CONFIG(.one_sync_replica = true), test_primary_fails_during_handover},
+        {"handover-shutdown", "K13: a primary that shuts down serves until the third node can take over",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_primary_shuts_down_during_handover},
+        {"handover-shutdown-fails", "K13: a shutdown ends although the successor does not replicate",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_shutdown_outlasts_failed_handover},
         {"handover-never-promote", "K13: the role leaves a replica that cannot take over, after a delay",
          THREE_NODE_CONFIG(.one_sync_replica = true, .never_promoted = 2), test_role_follows_never_promote},
         {"handover-earlier-release", "K13: the role stays where it is while a node runs an earlier release",

@@ -202,6 +202,7 @@ struct group_bookkeeping {
         instant ready_since;
         /* Since when the target of `haven move` cannot take the group; INSTANT_LONG_AGO if it can. */
         instant move_stalled_since;
+        instant owner_leaving_since; /* INSTANT_LONG_AGO unless the owner is shutting down (rule K13) */
         uint8_t refusals;
         bool blocked_logged;
         /* The epoch whose start is delayed by `ungated-wait`, because the former owner might still answer for

@@ -73,12 +73,14 @@ bool handover_assume_candidates_in_sync(const struct cluster *c, struct placemen
         return changed;
 }
 
-/* Returns whether the owner may keep serving during a handover. */
-static bool can_owner_wait(const struct placement_query *q, uint64_t unit, uint8_t owner)
+/* Returns whether the owner may keep serving during a handover. `target` is where the group would go without
+ * one. A shutdown waits only if there is no such node. */
+static bool can_owner_wait(const struct placement_query *q, uint64_t unit, uint8_t owner, uint8_t target)
 {
         enum eligibility p = placement_eligibility_for_groups(q, unit, owner);
 
-        return p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED || p == ELIGIBILITY_STANDBY;
+        return p == ELIGIBILITY_OK || p == ELIGIBILITY_DEGRADED || p == ELIGIBILITY_STANDBY ||
+               (p == ELIGIBILITY_LEAVING && target == NODE_NONE);
 }
 
 /* Returns whether the group should move to a candidate, and must wait for the handover. A group that has to
@@ -88,7 +90,7 @@ static bool move_awaits_handover(const struct placement_query *q, const struct p
 {
         return owner != NODE_NONE && ideal->to != NODE_NONE && ideal->to != owner &&
                placement_eligibility_for_groups(q, ideal->unit, ideal->to) == ELIGIBILITY_OUT_OF_SYNC &&
-               can_owner_wait(q, ideal->unit, owner) &&
+               can_owner_wait(q, ideal->unit, owner, actual->to) &&
                (ideal->reason == PLACEMENT_MANUAL_MOVE || ideal->reason == PLACEMENT_FAILBACK ||
                 actual->to == owner || actual->to == NODE_NONE);
 }
@@ -102,7 +104,8 @@ static uint64_t find_candidates(const struct cluster *c, uint8_t g)
         uint64_t found = 0;
 
         if (!handover_nodes(c, g) || c->ownership[g].state != OWNERSHIP_STARTED ||
-            c->ownership[g].freezing.phase != FREEZE_NONE || c->state.document.maintenance)
+            c->ownership[g].freezing.phase != FREEZE_NONE || c->state.document.maintenance ||
+            maintenance_must_stop_group(c, g) || c->detach.state == DETACH_EXITING)
                 return 0;
         for (uint8_t i = 0; i < group->node_count; i++) {
                 uint8_t node = group->node[i];
@@ -165,7 +168,7 @@ static void choose_successor(struct cluster *c, uint8_t g, const struct placemen
         if (moves)
                 successor = node_bit(now->ideal[g].to);
         else if ((failover->actual[g].to == NODE_NONE || is_preferred) &&
-                 can_owner_wait(q, now->actual[g].unit, self))
+                 can_owner_wait(q, now->actual[g].unit, self, now->actual[g].to))
                 successor = node_bit(failover->ideal[g].to);
         successor &= k->handover.candidates;
         if (successor != k->handover.successor)
@@ -237,6 +240,21 @@ static void cancel_failed_move(struct cluster *c, uint8_t g)
                     cluster_node_name(c, a->owner), cluster_node_name(c, target));
 }
 
+/* Limits the time for which handovers delay the owner's shutdown. Several candidates can fail in turn, and an
+ * owner of an earlier release reports candidates without handing over. */
+static bool is_shutdown_overdue(struct cluster *c, const struct placement_query *q, uint8_t g, uint8_t owner)
+{
+        instant *since = &c->tracking[g].owner_leaving_since;
+
+        if (owner == NODE_NONE || q->eligibility[g][owner] != ELIGIBILITY_LEAVING)
+                *since = INSTANT_LONG_AGO;
+        else if (since->us == INSTANT_LONG_AGO.us)
+                *since = c->now;
+        else
+                return instant_reached(c->now, instant_add(*since, HANDOVER_TIMEOUT));
+        return false;
+}
+
 /* Rule 16: returns the node in standby whose primary keeps serving because its switchover has lost its only target,
  * or NODE_NONE. As the owner again, that node can remove the failed replica, for which its commits are waiting. */
 static uint8_t find_stranded_primary(struct cluster *c, const struct placement_query *q, uint8_t g,
@@ -270,7 +288,8 @@ void handover_adjust_placement(struct cluster *c, const struct placement_query *
                 if (!a || !is_replicated(c, g))
                         continue;
                 cancel_failed_move(c, g);
-                bool waits = differs && reported_candidates(c, g) &&
+                bool waits = !is_shutdown_overdue(c, q, g, a->owner) && differs &&
+                             reported_candidates(c, g) &&
                              move_awaits_handover(q, &placement[g], &ideal[g], a->owner);
                 uint8_t node = waits ? a->owner : find_stranded_primary(c, q, g, &placement[g]);
                 for (uint64_t unit = node == NODE_NONE ? 0 : placement[g].unit; unit; unit &= unit - 1) {

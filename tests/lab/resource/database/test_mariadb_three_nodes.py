@@ -41,6 +41,14 @@ def test_the_third_node_replaces_a_synchronous_replica_in_standby(three):
         d.c.wait_group("db", node=third)
 
 
+def test_a_shutdown_of_the_primary_waits_for_the_third_node(three):
+    d, synchronous, third = three()
+    with d.written():
+        d.c.haven("standby", synchronous)
+        assert d.c["alpha"].stop() == 0
+        d.c.wait_group("db", node=third)
+
+
 def test_a_switchover_to_the_third_node_hands_the_role_over(three):
     d, synchronous, third = three()
     with d.written(clients=2) as writer:
