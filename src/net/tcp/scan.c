@@ -19,6 +19,7 @@
 
 #define DUMP_BUFFER_SIZE  32768
 #define CONNTRACK_TIMEOUT span_s(1)
+#define CLOSING_STATES    (1U << TCP_FIN_WAIT1 | 1U << TCP_LAST_ACK | 1U << TCP_CLOSING)
 
 struct scan {
         scan_fn *on_connection;
@@ -51,6 +52,8 @@ static int on_socket(const struct nlmsghdr *m, void *user)
 
         if (s->idiag_state == TCP_LISTEN)
                 *ports |= bit;
+        else if (CLOSING_STATES & 1U << s->idiag_state)
+                scan->on_connection(scan->user, &id, SCAN_CLOSING);
         else
                 scan->on_connection(scan->user, &id, is_open && *ports & bit ? SCAN_OBSERVABLE : 0);
         return MNL_CB_OK;

@@ -9,6 +9,7 @@ enum scan_flags {
         /* The tap would have recorded the connection, and will see its end. Without this flag, the connection
          * is reported only to show that it can continue. */
         SCAN_OBSERVABLE = 2,
+        SCAN_CLOSING = 4, /* The client has not acknowledged the socket's FIN. */
 };
 
 typedef void scan_fn(void *user, const struct connection *id, unsigned flags);

@@ -32,6 +32,7 @@ struct table_entry {
         uint32_t sequence; /* The sequence number that the client expects, once it has answered. */
         uint8_t state, group, probes;
         bool is_forwarded : 1; /* The kernel passes the connection on to another host or a container. */
+        bool is_closing : 1;   /* The server has closed its socket, which may still have data to send. */
         bool is_counted : 1;
 };
 

@@ -248,7 +248,9 @@ enum tap_mode tracker_tap_mode(const struct tracker *t)
 
 /* --- Scans --- */
 
-/* A forwarded connection is probed even so. Its target may be gone, and then answers the client with a reset. */
+/* A forwarded connection is probed even so. Its target may be gone, and then answers the client with a reset.
+ * So is a closing one: if its address was absent, the kernel sends the FIN when the client answers, and otherwise
+ * up to two minutes later. */
 static void on_scanned(void *user, const struct connection *found, unsigned flags)
 {
         struct tracker *t = user;
@@ -262,6 +264,8 @@ static void on_scanned(void *user, const struct connection *found, unsigned flag
                 e = add_entry(t, &id, group);
         if (e && flags & SCAN_FORWARDED && e->state != ENTRY_OPEN)
                 e->is_forwarded = true;
+        else if (e && flags & SCAN_CLOSING && e->state != ENTRY_OPEN && is_held(t, group))
+                e->is_closing = true;
         else if (e)
                 set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
 }
@@ -271,7 +275,7 @@ static void scan(struct tracker *t)
         t->scanned_at = t->now;
         t->must_scan = t->tap.has_lost = t->is_full = false;
         for (struct table_entry *e = t->table->entry; e < t->table->entry + t->table->used; e++)
-                e->is_forwarded = false;
+                e->is_forwarded = e->is_closing = false;
         aliases_find(&t->aliases, &t->setup);
         t->is_scan_complete = scan_connections(on_scanned, t);
         /* Remove the connections that have ended without a segment, for example by a timeout. */
@@ -298,7 +302,7 @@ static instant next_scan(const struct tracker *t)
 
 /* --- Resets --- */
 
-/* Takes the next step for a connection that the scan has found no socket for. The kernel usually resets the
+/* Takes the next step for a connection that the scan has found no open socket for. The kernel usually resets the
  * connection as soon as the client answers, unless a firewall drops the answer. */
 static void advance(struct tracker *t, struct table_entry *e)
 {
@@ -312,14 +316,14 @@ static void advance(struct tracker *t, struct table_entry *e)
                  * resets a translated one. This node must not, because the ports may be in use there again. */
                 segment_send_probe(&t->sender, &id, 0);
                 set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
-        } else if (is_answered && !e->is_forwarded && t->is_scan_complete) {
+        } else if (is_answered && !e->is_forwarded && !e->is_closing && t->is_scan_complete) {
                 segment_send_reset(&t->sender, &id, e->sequence);
                 record_reset(t, e);
         } else if (!is_settled && e->probes < PROBES_MAX) {
                 segment_send_probe(&t->sender, &id, e->probes++);
                 t->listen_until = instant_add(t->now, ANSWER_TIME);
                 set_entry_state(t, e, ENTRY_SUSPECT, probe_interval(e));
-        } else if (e->is_forwarded) {
+        } else if (e->is_forwarded || e->is_closing) {
                 set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
         } else {
                 remove_entry(t, e);

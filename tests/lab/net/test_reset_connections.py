@@ -263,6 +263,23 @@ def test_a_local_restart_leaves_no_client_waiting(lab, cluster):
     wait_released(connections)
 
 
+def test_a_server_that_ends_after_its_lease_leaves_no_client_waiting(lab, cluster):
+    """Its sockets remain, because they cannot send their FIN without the address."""
+    s = Site(lab, cluster, nodes=3, body="freeze-timeout = 0s  failover-delay = 30s")
+    alpha = s.c.machine("alpha")
+    # The kernel's next attempt is as far away as after a long outage.
+    for network in "10.77.0.128/25", "fd77::/65":
+        alpha.run("ip", "route", "add", network, "dev", "front", "rto_min", "100s")
+    connections = s.connect()
+    wait_known(s.c["beta"], connections)
+    add_rule(alpha, "input", "udp dport 694 drop")
+    wait_for(lambda: ":%d " % PORT not in alpha.run("ss", "-ltn").stdout, 30, "the server has ended")
+    assert waiting(connections) == 10
+    alpha.run("nft", "delete table inet lab")
+    s.c.wait_group("web", "alpha")
+    wait_released(connections)
+
+
 def test_connections_of_a_resumed_group_continue(lab, cluster):
     s = Site(lab, cluster, body="failover-delay = 30s")
     connections = s.connect()
