@@ -22,7 +22,7 @@ NOT_EMULATED = {
     "loop devices": ["mount", "mount-busy"],
     "clone(2) with the flags that the core uses":
         ["alert-desk", "child", "child-supervised", "fence-agent", "monitor-checker", "monitor-commands", "monitor-kinds", "monitor-still",
-         "resource-process"],
+         "monitor-patience", "resource-process"],
 }
 
 
