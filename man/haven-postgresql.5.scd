@@ -105,7 +105,7 @@ The server reads _haven_hba.conf_, which haven generates from your _pg_hba.conf_
 If PostgreSQL cannot load a configuration file (*data-config-invalid*), a failover still works, with the last valid settings, but haven does
 not start a stopped server.
 
-*data-settings-differ* ignores the parameters that belong to one node, such as addresses and file names.
+*data-settings-differ* ignores *search_path*, *synchronous_commit*, and node-specific parameters, such as addresses and file names.
 
 # DATA
 

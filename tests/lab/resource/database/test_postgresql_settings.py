@@ -54,6 +54,20 @@ def restart_replica(g, node):
     wait_for(lambda: g.nodes[g.owner].seen["complete"] == [node.name], WAIT, node.story)
 
 
+def test_settings_that_havens_session_overrides_are_compared(group):
+    alpha, beta = group("alpha", "beta").first("alpha")
+
+    def change(node, text):
+        configure(node, text)
+        node.ask("select pg_reload_conf()")
+
+    change(alpha, "statement_timeout = 1h\nlog_min_duration_statement = 9s\n")
+    change(beta, "log_min_duration_statement = 5s\n")
+    warns(beta, "different", "statement_timeout (0 here, 1h there)", "log_min_duration_statement (5s here, 9s there)")
+    change(beta, "statement_timeout = 3600s\nlog_min_duration_statement = 9000\n")
+    calm(alpha, beta)
+
+
 def test_a_typo_is_reported_and_does_not_prevent_a_failover(group):
     g = group("alpha", "beta")
     alpha, beta = g.first("alpha")

@@ -59,15 +59,30 @@ static void compare_settings(const PGresult *ours, const PGresult *theirs, struc
         }
 }
 
-/* haven's own session overrides this setting, so the replica's value is taken from its files. */
-static void compare_read_only(struct data_context *d, const PGresult *theirs, struct pg_name_list *names)
+/* Compares the settings that haven's own session overrides, by their values in the replica's files. The server
+ * converts each value to its usual spelling. haven itself corrects synchronous_commit, only on the primary. */
+static void compare_overridden_settings(struct data_context *d, const PGresult *ours, const PGresult *theirs,
+                                        struct pg_name_list *names)
 {
-        static const char name[] = "default_transaction_read_only";
-        int k = pg_find_row(theirs, name);
+        static const char sql[] =
+                "select set_config(name, coalesce($2, boot_val), true) from pg_settings where name = $1 and "
+                "source in ('client', 'session') and name not in ('synchronous_commit', 'client_encoding')";
+        struct pg_engine *pg = pg_get_engine(d);
+        char text[160];
 
-        if (k != -1 && !pg_conf_is_on(pg_get_string(theirs, k, 1)) &&
-            pg_conf_is_on(pg_conf_value(&pg_get_engine(d)->files.conf, name, "off")))
-                pg_name_list_add(names, "default_transaction_read_only (on here, off there)");
+        for (int k = 0; k < PQntuples(theirs); k++) {
+                const char *name = pg_get_string(theirs, k, 0);
+                const char *values[] = {name, pg_conf_value(&pg->files.conf, name, NULL)};
+
+                if ((values[1] == NULL && !pg_get_bool(theirs, k, 2)) || pg_find_row(ours, name) != -1)
+                        continue;
+                auto_pqclear PGresult *r = pg_query(pg->conn, DATA_TIMEOUT_MS, sql, 2, values, NULL);
+                if (PQntuples(r) != 1 || strcmp(pg_get_string(r, 0, 0), pg_get_string(theirs, k, 4)) == 0)
+                        continue;
+                text_format(text, sizeof(text), "%s (%s here, %s there)", name, pg_get_string(r, 0, 0),
+                            pg_get_string(theirs, k, 4));
+                pg_name_list_add(names, text);
+        }
 }
 
 static void compare_extensions(const PGresult *ours, const PGresult *theirs, struct pg_name_list *names)
@@ -97,7 +112,7 @@ static void report_differences(struct data_context *d, const struct config_snaps
                 pg_name_list_add(&names, text);
         compare_extensions(ours->extensions, theirs->extensions, &names);
         compare_settings(ours->settings, theirs->settings, &names);
-        compare_read_only(d, theirs->settings, &names);
+        compare_overridden_settings(d, ours->settings, theirs->settings, &names);
         if (names.text[0] == '\0')
                 pg_clear_warning(d, PG_WARN_CONFIG_MISMATCH);
         else
