@@ -405,7 +405,7 @@ static enum data_step_result step_toward_goal(struct data_context *d)
             d->unit_request == DATA_UNIT_IDLE) {
                 data_set_status(
                         d,
-                        "the server is stopped; haven does not start it in maintenance mode; to let haven start it, run 'haven maintenance off'");
+                        "the server is stopped; haven does not start it in maintenance mode; to let haven start it, end the maintenance");
                 return DATA_STEP_DONE;
         }
         /* A server that may accept writes must still be managed or demoted. */

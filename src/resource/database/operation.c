@@ -126,7 +126,7 @@ static const char *find_refusal_reason(const struct data_context *d,
                                ? NULL
                                : "this node is not replicating, so there is no replay to pause";
         if (w->alone)
-                return "maintenance mode is on; run 'haven maintenance off' first";
+                return "maintenance mode is on; end it first, as 'haven status' describes";
         if (data_pause_is_active())
                 return "replay is paused on this replica; run 'haven database resume GROUP' first";
         if (operation == DATA_OP_REBUILD && call->delayed && !call->accept_loss)

@@ -424,7 +424,7 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
         if (changed && e->maintenance) {
                 text_format(
                         text, size,
-                        "cannot change the resources of group %s during maintenance, because haven would have to stop or start resources; run 'haven maintenance off', and reload again",
+                        "cannot change the resources of group %s during maintenance, because haven would have to stop or start resources; end the maintenance, and reload again",
                         changed->name);
                 return true;
         }

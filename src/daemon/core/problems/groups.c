@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cluster/placement/placement.h"
 #include "config/resource/replicas.h"
+#include "daemon/core/group/maintenance.h"
 #include "resource/types/database/database.h"
 
 #include <string.h>
@@ -312,6 +313,16 @@ static void raise_stopped_group_problems(const struct core *core, int group, con
                         SEVERITY_REDUNDANCY_LOST;
 }
 
+static void set_remedy_for_database_in_maintenance(const struct core *core, int group, struct problem *p)
+{
+        char text[CLUSTER_TEXT_SIZE];
+
+        problem_set_remedy(p, "%s; haven then chooses a primary",
+                           core_maintenance_explain(core, group, text, sizeof(text))
+                                   ? text
+                                   : "run 'haven maintenance off'");
+}
+
 static void raise_resource_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];
@@ -333,7 +344,7 @@ static void raise_resource_problems(const struct core *core, int group, const st
                         stray ? ", although its group is not active there" : "", text[0] ? ": " : "", text);
                 if (!stray && resource_kind_is_database(g->resource[i].kind) &&
                     engine_in_maintenance(core->engine, group))
-                        problem_set_remedy(p, "run 'haven maintenance off'; haven then chooses a primary");
+                        set_remedy_for_database_in_maintenance(core, group, p);
                 if (stray ? g->exclusive == EXCLUSIVE_DATA : !here)
                         p->severity = SEVERITY_REDUNDANCY_LOST;
         }

@@ -90,16 +90,17 @@ def test_restart_of_a_unit_is_no_failure_and_notifies_nobody(lab, servers, engin
     wait_for(lambda: "down group-failed shop" in notifications(), 90, "a crash is still a failure", 0.5)
 
 
-def test_primary_that_is_restarted_in_maintenance_is_reported(lab, servers):
+@pytest.mark.parametrize("command", ["maintenance", "maintenance group shop"], ids=["cluster", "group"])
+def test_primary_that_is_restarted_in_maintenance_is_reported(lab, servers, command):
     s = Site(lab, servers, "postgresql")
-    s.c.haven("maintenance", "on")
+    s.c.haven(*command.split(), "on")
     s.sh("alpha", "systemctl restart UNIT")
     problem = health.wait_problem(s.c, "resource-failed", node="alpha")
-    assert "haven maintenance off" in problem["remedy"]
+    assert "haven %s off" % command in problem["remedy"]
     s.c.wait_status(lambda status: status["health"] == "critical" and status["groups"][0]["state"] == "blocked", "no node says 'started'")
     assert all(copy["role"] != "leads" for node in s.c.nodes.values() for copy in node.status()["groups"][0]["copies"])
     assert s.c.machine("alpha").holds(s.c.address), "haven has stopped a resource during maintenance"
-    s.c.haven("maintenance", "off")
+    s.c.haven(*command.split(), "off")
     s.check()
 
 
