@@ -16,3 +16,5 @@ def test_a_database_becomes_a_pair(play):
     except (AssertionError, TimeoutError):
         print(play.story())
         raise
+    left = "select slot_name from pg_replication_slots union select rolname from pg_roles where rolname ~ 'haven'"
+    assert play.server["db1"].sh('runuser -u postgres -- psql -At -c "%s"' % left).stdout == ""
