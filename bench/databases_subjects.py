@@ -172,7 +172,6 @@ class PatroniFast(Patroni):
 
 class Haven(Subject):
     name, title = "haven", "haven, default times"
-    timing = None  # as for lab.haven.Cluster
 
     @classmethod
     def missing(cls):
@@ -180,7 +179,7 @@ class Haven(Subject):
 
     def __init__(self, lab):
         self.lab = lab
-        self.cluster = databases_haven.make_cluster(lab, self.engine, watch=False, settings=self.settings, timing=self.timing)
+        self.cluster = databases_haven.make_cluster(lab, self.engine, watch=False, settings=self.settings, timing={})
         self.address, self.nodes = self.cluster.address, self.cluster.machines()
 
     def start(self):

@@ -219,10 +219,6 @@ class PostgreSQL(Product):
         databases.check([self.writer])
 
 
-class TunedHavenPair(databases_subjects.Haven):
-    timing: dict[str, str] = {}
-
-
 class HavenPostgreSQL(PostgreSQL):
     name, title = "haven-postgresql", "haven"
     is_haven = True
@@ -233,7 +229,7 @@ class HavenPostgreSQL(PostgreSQL):
 
     def __init__(self, lab: Lab) -> None:
         super().__init__(lab)
-        self.pair = TunedHavenPair(lab)
+        self.pair = databases_subjects.Haven(lab)
 
 
 class Patroni(PostgreSQL):

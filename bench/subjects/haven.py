@@ -11,8 +11,8 @@ from .subject import Subject
 
 class Haven(Subject):
     name = "haven"
-    title = "haven, 100/500 ms"
-    timing = OWN
+    title = "haven, default"
+    timing = {}
 
     @classmethod
     def missing(cls):
@@ -60,6 +60,7 @@ class Haven(Subject):
 class HavenAddress(Haven):
     """As with keepalived, the service is not its business: it runs on both nodes, only the address moves."""
     not_applicable = {"service-killed": "the service is not its business"}
+    timing = OWN
 
     def __init__(self, lab):
         Subject.__init__(self, lab)
