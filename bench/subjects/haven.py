@@ -13,6 +13,7 @@ class Haven(Subject):
     name = "haven"
     title = "haven, default"
     timing = {}
+    remembers_faults = True  # in its failure timeout, and in the delay of a failback
 
     @classmethod
     def missing(cls):
@@ -82,6 +83,7 @@ class HavenAuto(HavenAddress):
     title = "haven, its own speed, address only"
     timing = {}  # a new cluster finds them
     calm = 600  # seconds
+    remembers_faults = False  # new machines would have to find their speed again
 
     def grow_fast(self):
         until = self.__dict__.setdefault("until", now() + self.calm)

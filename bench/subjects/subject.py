@@ -12,6 +12,7 @@ class Subject:
     # scenario -> why it does not apply
     not_applicable = {}
     settle_max = 60  # seconds after a fault in which everything should be well again
+    remembers_faults = False  # True: each trial gets new machines
 
     @classmethod
     def missing(cls):
