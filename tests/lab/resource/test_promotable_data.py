@@ -226,6 +226,18 @@ def test_replica_that_still_waits_for_a_new_primary_takes_over_when_that_fails(s
 
 
 @needs_redis
+def test_redis_replica_that_crashes_while_it_waits_for_a_new_primary_is_restarted(start):
+    c, first, second = start_redis(start, "start-timeout = 1h")
+    c[second].sh("nft add element inet lab cut { 6379 }")
+    c.haven("move", "db", second)
+    wait_for(lambda: "master_host:" + second in redis(c[first], "info replication"), 30, "the agent waits")
+    c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    c[second].sh("nft delete element inet lab cut { 6379 }")
+    fill(c[second], 1, 100)
+    wait_for(lambda: redis(c[first], "dbsize") == "100", 60, "the restarted replica has the keys", 0.5)
+
+
+@needs_redis
 def test_redis_replica_that_has_missed_a_promotion_is_notified_again(start):
     """The agent leaves a replica in this state if it finds no primary during the start."""
     c, first, second = start_redis(start)

@@ -341,6 +341,7 @@ static bool deliver_notification(struct promotable_resource *p)
                 return false;
         p->joining_primary = promotion_find_primary(p) >= 0 && strcmp(p->notification.type, "post") == 0 &&
                              strcmp(p->notification.action, "promote") == 0;
+        p->notified_at = instant_now();
         p->notification.recovers = recovers && p->notification.node == p->r.context->setup.self;
         ocf_run_action(p->instance, "notify", ocf_action_timeout(p->instance, PROGRAM_START),
                        &p->notification, on_notify_done);
@@ -507,6 +508,13 @@ static void update_status_detail(struct promotable_resource *p)
                             state);
 }
 
+/* The Redis agent keeps waiting for a new primary even if its own server has crashed. */
+static bool has_crashed_since_notification(const struct promotable_resource *p)
+{
+        return p->server == AGENT_SERVER_REDIS && instant_before(p->notified_at, p->replication.answered) &&
+               strstr(p->replication.error, "Connection refused");
+}
+
 /* A Redis replica waits for its primary in its start and after the primary's promotion. If that primary has gone,
  * the wait would delay the failover until the action's timeout. A starting replica may already hold the only
  * copy of the data in its memory. Such a server keeps running, and a probe finds it. */
@@ -524,7 +532,7 @@ static void abort_wait_for_lost_primary(struct promotable_resource *p)
                 else
                         promotable_abort_change(p);
         }
-        if (p->joining_primary && !has_primary) {
+        if (p->joining_primary && (!has_primary || has_crashed_since_notification(p))) {
                 p->joining_primary = false;
                 ocf_abort_action(p->instance);
         }

@@ -85,6 +85,7 @@ struct promotable_resource {
         struct ocf_operation operation;
         struct ocf_notification notification; /* The one that is being passed to the agent. */
         bool joining_primary;                 /* That notification announces a new primary. */
+        instant notified_at;                  /* When the agent received it. */
         instant repeated_at;                  /* When that notification was last repeated. */
 
         int start_failures;
