@@ -3,7 +3,7 @@ sim_sources = files(
   'scenarios/disk_full.c', 'scenarios/etcd_arbiter.c', 'scenarios/fencing.c', 'scenarios/freeze.c', 'scenarios/group_policies.c',
   'scenarios/kept_connections.c', 'scenarios/large_cluster.c', 'scenarios/leases.c', 'scenarios/locks.c', 'scenarios/maintenance.c',
   'scenarios/majority.c', 'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/mirror_model.c', 'scenarios/mirrors.c',
-  '../src/resource/mirror/manifest/timelines.c', 'scenarios/operations.c', 'scenarios/ownership.c', 'scenarios/placement.c',
+  '../src/mirror/manifest/timelines.c', 'scenarios/operations.c', 'scenarios/ownership.c', 'scenarios/placement.c',
   'scenarios/prerequisites.c', 'scenarios/replica_modes.c', 'scenarios/replication.c', 'scenarios/replication_helpers.c',
   'scenarios/forced_quorum.c', 'scenarios/planned.c', 'scenarios/recovery.c', 'scenarios/restart_cost.c', 'scenarios/runner.c',
   'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c', 'scenarios/tuning.c', 'scenarios/weak_arbiter.c',

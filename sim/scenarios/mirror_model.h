@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cluster/replication/mirror_placement.h"
-#include "resource/mirror/manifest/timelines.h"
+#include "mirror/manifest/timelines.h"
 #include "scenarios/scenario.h"
 
 #define MODEL_NODES      3

@@ -1,6 +1,6 @@
 /* What haven-data and the core say to each other: any bytes. What is read is within its ranges, and says the
  * same when it is written and read again. */
-#include "resource/database/protocol.h"
+#include "database/protocol.h"
 
 #include <assert.h>
 #include <stdint.h>

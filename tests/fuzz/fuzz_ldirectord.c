@@ -1,7 +1,7 @@
 /* An ldirectord.cf of any bytes. Either the mistake is told, with words, or what was read is a plan whose
  * table is whole. */
-#include "resource/director/ldirectord/parser.h"
-#include "resource/director/server_farm.h"
+#include "director/ldirectord/parser.h"
+#include "director/server_farm.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -597,7 +597,7 @@ REMOVALS = [
     ("mirror: a takeover ranks like a restart", "M32", MP, "missed ? 2 : 1", "0", "unit mirror_placement"),
     ("mirror: a primary that has not written does not yield", "M32", MP, "return base.timeline &&", "return false &&",
      "mirror-unwritten-primary-yields"),
-    ("mirror: a forked node follows the primary", "M32", "src/resource/mirror/manifest/timelines.c", "return seen != 0 &&",
+    ("mirror: a forked node follows the primary", "M32", "src/mirror/manifest/timelines.c", "return seen != 0 &&",
      "return false &&", "mirror-diverged"),
     ("the vote of an arbiter counts although the file names another", 49, "src/cluster/consensus/voters.c",
      "!cluster_is_changing_arbiter(c)", "true", "planned-arbiter-partition"),

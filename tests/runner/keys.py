@@ -13,21 +13,21 @@ BUILD = ("meson", "Makefile", "tests/runner/builds.py")
 PRODUCT = BUILD + ("src/", "include/", "bin/", "packaging/", "debian/")
 PAGES = ("docs/", "man/", "README.md")
 LABS = ("tests/lab/", "tests/guest/")
-SIMULATOR = BUILD + ("sim/", "src/base/", "src/cluster/", "src/quorum/disk/", "src/resource/mirror/manifest/", "tests/rules/",
+SIMULATOR = BUILD + ("sim/", "src/base/", "src/cluster/", "src/quorum/disk/", "src/mirror/manifest/", "tests/rules/",
                      "tests/unit/cluster/")
 # These directories concern only the lab tests that mention one of the words. All other source files concern all tests.
 ENGINES = {
-    "src/resource/database/postgresql/": ["postgres"],
-    "src/resource/database/postgresql/freebind.c": ["mysql"],
-    "src/resource/database/mysql_family/": ["mariadb", "mysql"],
-    "src/resource/database/mariadb/": ["mariadb"],
-    "src/resource/database/mysql/": ["mysql"],
+    "src/database/postgresql/": ["postgres"],
+    "src/database/postgresql/freebind.c": ["mysql"],
+    "src/database/mysql_family/": ["mariadb", "mysql"],
+    "src/database/mariadb/": ["mariadb"],
+    "src/database/mysql/": ["mysql"],
 }
 LEAVES = {
     **ENGINES,
-    "src/resource/database/drbd/": ["drbd"],
-    "src/resource/gluster/": ["gluster"],
-    "src/resource/mirror/": ["mirror"],
+    "src/database/drbd/": ["drbd"],
+    "src/storage/gluster/": ["gluster"],
+    "src/mirror/": ["mirror"],
     "src/net/cloud/helper/": ["cloud"],
     "src/tools/import/": ['"import"', " haven import", "\nhaven import", '"haven import', "haven-import"],
 }

@@ -107,7 +107,7 @@ struct config_director {
         struct config_pool *pool;
         size_t virtual_count;
         struct config_virtual_service *virtual;
-        /* The director's services and servers in their run-time form (resource/director/plan.h), built in
+        /* The director's services and servers in their run-time form (director/plan.h), built in
          * advance. NULL except while a reload is being applied. */
         struct prebuilt_plan *prepared_plan;
 };

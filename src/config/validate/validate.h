@@ -67,7 +67,7 @@ resource_validate_fn config_validate_vip_link_layer;
 void config_validate_bgp(struct config_tree *t, const struct config *c);
 
 /* Maximum number of real servers per virtual service with backend = nft, including the fallback server. This
- * is one less than the number of slots over which resource/director/nft/slots.h distributes the
+ * is one less than the number of slots over which director/nft/slots.h distributes the
  * connections. */
 #define NFT_SERVERS_MAX        1023
 #define NFT_HASHED_SERVERS_MAX 508 /* The lower maximum for the hashing schedulers sh and mh. */

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "config/resource/ocf.h"
-#include "resource/director/director.h"
+#include "director/director.h"
 #include "resource/engine/group/group_internal.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/types/address/bgp_daemon.h"

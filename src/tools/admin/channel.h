@@ -1,11 +1,11 @@
 /* JSON messages between the haven-admin processes of two nodes, sent over the encrypted stream of
- * resource/mirror/net/channel.h.
+ * mirror/net/channel.h.
  *
  * The stream's secret is derived from the cluster key for this purpose only. A request is {"op": NAME, ...}.
  * Its response is an object, which has the member "error" if the request failed. */
 #pragma once
 
-#include "resource/mirror/net/channel.h"
+#include "mirror/net/channel.h"
 #include "tools/admin/admin.h"
 
 /* Connects to `node` on the first heartbeat link that works. The administration port of that node must be

@@ -21,8 +21,8 @@ haven_sources = files(
   'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
   'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
   'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/simple_requests.c', 'commands/status.c', 'commands/watch.c',
-  'commands/wait.c', 'join/invite.c', 'join/join_cluster.c', '../../resource/database/mariadb/table_scan.c',
-  '../../resource/database/mysql_family/directory.c')
+  'commands/wait.c', 'join/invite.c', 'join/join_cluster.c', '../../database/mariadb/table_scan.c',
+  '../../database/mysql_family/directory.c')
 commands += {'haven': {
   'sources': [haven_sources, revision_h],
   'c_args': release,

@@ -4,7 +4,7 @@
 
 #include "base/perl_regex.h"
 #include "config/schema/schema.h"
-#include "resource/director/ldirectord/convert_checks.h"
+#include "director/ldirectord/convert_checks.h"
 
 #include <netinet/in.h>
 #include <stdlib.h>

@@ -8,8 +8,8 @@
  * havend_query.c  detects whether a director in havend uses the same file */
 #pragma once
 
-#include "resource/director/director.h"
-#include "resource/director/ldirectord/parser.h"
+#include "director/director.h"
+#include "director/ldirectord/parser.h"
 
 #include <stdbool.h>
 #include <stdio.h>

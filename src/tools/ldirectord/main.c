@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/text.h"
-#include "resource/director/ipvs/ipvs.h"
+#include "director/ipvs/ipvs.h"
 #include "state/paths.h"
 #include "state/supervisor_ipc.h"
 

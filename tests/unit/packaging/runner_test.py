@@ -29,9 +29,9 @@ def test_crashes(): os._exit(0)
 """
 TREE = {
     "src/base/a.c": "int a;",
-    "src/resource/database/mysql/a.c": "int a;",
-    "src/resource/database/mariadb/a.c": "int a;",
-    "src/resource/database/mysql_family/a.c": "int a;",
+    "src/database/mysql/a.c": "int a;",
+    "src/database/mariadb/a.c": "int a;",
+    "src/database/mysql_family/a.c": "int a;",
     "docs/guide.md": "",
     "tests/lab/engines.py": "ALL = 'mysql', 'mariadb'",
     "tests/lab/test_db.py": "from engines import ALL",
@@ -114,9 +114,9 @@ def test_output_is_counted(output, status, expected):
 @pytest.mark.parametrize("path, addition, affected", [
     ("src/base/a.c", "int b;", [True, True, True]),
     ("src/base/a.c", "/* A comment. */", [False, False, False]),
-    ("src/resource/database/mysql/a.c", "int b;", [True, False, False]),
-    ("src/resource/database/mariadb/a.c", "int b;", [False, True, False]),
-    ("src/resource/database/mysql_family/a.c", "int b;", [True, True, False]),
+    ("src/database/mysql/a.c", "int b;", [True, False, False]),
+    ("src/database/mariadb/a.c", "int b;", [False, True, False]),
+    ("src/database/mysql_family/a.c", "int b;", [True, True, False]),
     ("tests/lab/engines.py", "\nB = 1", [True, True, False]),
     ("docs/guide.md", "text", [False, False, True])])
 def test_change_outdates_the_cases_that_it_affects(path, addition, affected):

@@ -103,7 +103,7 @@ static void validate_numeric_settings(struct config_tree *t, const struct config
 }
 
 /* Returns a description of a feature that `v` uses and the nftables backend lacks
- * (resource/director/nft/ruleset.h), or NULL. This validation applies only to backend = nft. With backend =
+ * (director/nft/ruleset.h), or NULL. This validation applies only to backend = nft. With backend =
  * auto, an unsupported feature is reported when the director starts. */
 static const char *find_unsupported_nft_feature(const struct config_virtual_service *v)
 {

@@ -5,8 +5,8 @@
 #pragma once
 
 #include "config/config.h"
+#include "director/plan.h"
 #include "net/heartbeat/key.h"
-#include "resource/director/plan.h"
 
 #include <uv.h>
 

@@ -14,7 +14,7 @@
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "daemon/core/status/simulate.h"
-#include "resource/director/director.h"
+#include "director/director.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
  *
  * A call to another node is repeated in heartbeats until its answer arrives (docs/internals/protocol.md). The
  * node that runs the database server passes each call to haven-data only once, and answers from haven-data's
- * latest report (resource/database/operation_protocol.h). */
+ * latest report (database/operation_protocol.h). */
 #include "daemon/core/control/database.h"
 
 #include "base/handle.h"

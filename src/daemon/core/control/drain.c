@@ -5,7 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/text.h"
-#include "resource/director/director.h"
+#include "director/director.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 #include "base/text.h"
 #include "daemon/core/core.h"
 #include "daemon/core/quorum/quorum.h"
-#include "resource/director/plan.h"
+#include "director/plan.h"
 
 #include <errno.h>
 #include <fcntl.h>

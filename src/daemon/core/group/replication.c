@@ -14,7 +14,7 @@
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/problems.h"
-#include "resource/database/persistent_state.h"
+#include "database/persistent_state.h"
 #include "resource/types/database/database.h"
 
 #include <stdio.h>

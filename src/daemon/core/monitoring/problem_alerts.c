@@ -7,7 +7,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
-#include "resource/director/director.h"
+#include "director/director.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "daemon/core/problems/problems.h"
-#include "resource/director/director.h"
+#include "director/director.h"
 
 #include <stdarg.h>
 #include <string.h>

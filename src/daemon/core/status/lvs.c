@@ -2,7 +2,7 @@
 #include "daemon/core/core.h"
 
 #include "api/view_json.h"
-#include "resource/director/director.h"
+#include "director/director.h"
 
 #include <string.h>
 

@@ -11,7 +11,7 @@
 
 /* Size in bytes of the request with which a `mirror` check asks for the replication lag. haven-mirror
  * receives these requests on the port that it also uses for replication. A request therefore has the same
- * size as the first message of a replication connection (the greeting in resource/mirror/net/channel.h). */
+ * size as the first message of a replication connection (the greeting in mirror/net/channel.h). */
 #define LAG_REQUEST_SIZE  100
 #define LAG_RESPONSE_SIZE 160 /* Buffer size for the response, including the terminator. */
 

@@ -51,7 +51,7 @@ bool lease_gate_has_copy_arrived(struct lease_gate *g, const struct ip *ip, stru
 /* lease_gate_mark_removed() records that the address has been removed from the kernel. For
  * GATE_REMOVED_LINGER_S more seconds, the filter drops packets that this host still sends from the address;
  * all other traffic passes. `served` means that the address stays configured because this node is a real
- * server behind the load balancer (resource/director/loopback_vip.h). In that case only the host's ARP and
+ * server behind the load balancer (director/loopback_vip.h). In that case only the host's ARP and
  * neighbor discovery packets that advertise the address are dropped. */
 #define GATE_REMOVED_LINGER_S 5
 void lease_gate_mark_removed(struct lease_gate *g, const struct ip *ip, bool served);

@@ -5,7 +5,7 @@
 #include "base/child/supervised.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "resource/unit/protocol.h"
+#include "database/unit/protocol.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,9 +1,9 @@
-/* Supervises the haven-data process (src/resource/database) of one replicated resource, in haven-core. This
+/* Supervises the haven-data process (src/database) of one replicated resource, in haven-core. This
  * module restarts haven-data when it exits, sends it the desired state, and receives its reports. The
  * database server is not a child of haven-data, and keeps running when haven-data exits. */
 #pragma once
 
-#include "resource/database/operation_protocol.h"
+#include "database/operation_protocol.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/resource_ops.h"
 

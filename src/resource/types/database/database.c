@@ -1,7 +1,7 @@
 /* The resource types `postgresql`, `mariadb`, `mysql` and `drbd`: replicated data, of which each node of the group has
  * a copy.
  *
- * haven-data (src/resource/database) manages the server on every node of the group for as long as havend
+ * haven-data (src/database) manages the server on every node of the group for as long as havend
  * runs. This file sends the desired state to haven-data, and turns haven-data's reports into resource events.
  * The resource is `started` on the primary, and `stopped` on the replicas.
  *
@@ -16,13 +16,13 @@
 #include "cluster/cluster.h"
 #include "config/node_overrides.h"
 #include "config/resource/replicas.h"
-#include "resource/database/settings.h"
+#include "database/settings.h"
+#include "database/unit/protocol.h"
 #include "resource/engine/resource_ops.h"
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/hang_detector.h"
 #include "resource/types/database/replica_health.h"
 #include "resource/types/database/replica_switchover.h"
-#include "resource/unit/protocol.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -306,7 +306,7 @@ static bool has_stepped_down(const struct database_resource *db)
 /* Returns true if the server may keep accepting writes although haven has not made it the primary. This
  * applies to a server that was already running before haven began to manage it. Such a server keeps serving
  * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
- * step_toward_goal() in src/resource/database/iteration.c). The exception does not apply to a server that has
+ * step_toward_goal() in src/database/iteration.c). The exception does not apply to a server that has
  * ever been the cluster's primary, or that must replicate from another node. */
 static bool may_serve_before_first_assignment(const struct database_resource *db)
 {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/instant.h"
-#include "resource/database/protocol.h"
+#include "database/protocol.h"
 
 #include <stdbool.h>
 #include <stdint.h>

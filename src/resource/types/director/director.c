@@ -1,12 +1,12 @@
 /* The resource type `director`, a load balancer. This file connects the resource interface
- * (resource/engine/resource_ops.h) to src/resource/director, and monitors the director's ldirectord
+ * (resource/engine/resource_ops.h) to src/director, and monitors the director's ldirectord
  * configuration files.
  *
  * Each file is monitored separately. An invalid file does not stop a running director: the last valid
  * configuration stays in effect, even after a restart of haven-core. A director that has never had a valid
  * version of a file runs without the services of that file, and reports why. Once the event loop runs, the files are read only in worker
  * threads (struct director_file_poller and struct prebuilt_plan). */
-#include "resource/director/director.h"
+#include "director/director.h"
 
 #include "base/child/worker.h"
 #include "base/file.h"
@@ -16,7 +16,7 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "config/parser/argv.h"
-#include "resource/director/plan.h"
+#include "director/plan.h"
 #include "resource/engine/resource_ops.h"
 #include "state/paths.h"
 

@@ -1,4 +1,4 @@
-/* The parts that are specific to the resource type `filesystem`. haven-mount (src/resource/mount) is called
+/* The parts that are specific to the resource type `filesystem`. haven-mount (src/storage/mount) is called
  * like an OCF agent, so resource/types/ocf/ocf.c implements the rest. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* The parts that are specific to the resource type `gluster`. haven-gluster (src/resource/gluster) is called
+/* The parts that are specific to the resource type `gluster`. haven-gluster (src/storage/gluster) is called
  * like an OCF agent, so resource/types/ocf/ocf.c implements the rest. */
 #pragma once
 

@@ -1,7 +1,7 @@
 /* The resource type `mirror`: a directory tree that is replicated from the group's owner to its other
  * nodes.
  *
- * haven-mirror (src/resource/mirror) does the replication, on every node of the group and for as long as
+ * haven-mirror (src/mirror) does the replication, on every node of the group and for as long as
  * havend runs. This file tells haven-mirror which node is the owner, and uses its reports to determine
  * whether this node could take over. A node is ineligible (`ineligible`) if it has no valid copy, or if its
  * lag exceeds the setting `loss`. The resource is `started` on the primary, and `stopped` on the replicas. */
@@ -14,8 +14,8 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
+#include "mirror/net/keys.h"
 #include "resource/engine/exec/program.h"
-#include "resource/mirror/net/keys.h"
 #include "resource/types/mirror/startup.h"
 
 #include <errno.h>
@@ -33,7 +33,7 @@
 #define STATUS_STALE_AFTER        span_s(10)
 #define REPLICATION_STALLED_AFTER span_s(30)
 
-/* The problems that haven-mirror detects itself (resource/mirror/mirror.h). */
+/* The problems that haven-mirror detects itself (mirror/mirror.h). */
 static const struct problem_type *const helper_problem_types[] = {
         &problem_mirror_files_damaged,
         &problem_mirror_files_differ,

@@ -7,8 +7,8 @@
 
 #include "base/child/supervised.h"
 #include "cluster/replication/mirror_placement.h"
+#include "mirror/ipc.h"
 #include "resource/engine/resource_ops.h"
-#include "resource/mirror/ipc.h"
 
 /* The buffer size for the name of a note, a string that is replicated to all nodes. */
 #define MIRROR_NOTE_NAME_SIZE 384

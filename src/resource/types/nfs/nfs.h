@@ -1,4 +1,4 @@
-/* The parts that are specific to the resource type `nfs`. haven-nfs (src/resource/nfs) is called like an OCF
+/* The parts that are specific to the resource type `nfs`. haven-nfs (src/storage/nfs) is called like an OCF
  * agent, so resource/types/ocf/ocf.c implements the rest. */
 #pragma once
 

@@ -1,9 +1,9 @@
 /* The resource type `realserver`: a director's virtual address that this node serves as a backend, on its
- * loopback interface (src/resource/director/loopback_vip.h). Unlike the virtual IP of an `address` resource,
+ * loopback interface (src/director/loopback_vip.h). Unlike the virtual IP of an `address` resource,
  * it is configured on several nodes at once. */
 #include "base/problem/problem.h"
 #include "base/problem/types.h"
-#include "resource/director/loopback_vip.h"
+#include "director/loopback_vip.h"
 #include "resource/engine/resource_ops.h"
 
 #include <errno.h>
@@ -16,7 +16,7 @@
 struct realserver_resource {
         struct resource r;
         char state_path[256];
-        /* GROUP/ADDRESS%INTERFACE, which identifies this resource to resource/director/loopback_vip.h. */
+        /* GROUP/ADDRESS%INTERFACE, which identifies this resource to director/loopback_vip.h. */
         char owner_id[192];
 };
 

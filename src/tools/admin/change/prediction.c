@@ -9,7 +9,7 @@
 #include "config/output/diff.h"
 #include "config/output/secret.h"
 #include "config/parser/syntax_tree.h"
-#include "resource/director/plan.h"
+#include "director/plan.h"
 #include "resource/engine/prerequisites_probe.h"
 #include "tools/admin/snapshot.h"
 #include "tools/cli/check/obstacles.h"

@@ -6,8 +6,8 @@
 #include "config/node_overrides.h"
 #include "config/resource/mac.h"
 #include "config/resource_type.h"
-#include "resource/director/ipvs/ipvs.h"
-#include "resource/director/server_farm.h"
+#include "director/ipvs/ipvs.h"
+#include "director/server_farm.h"
 #include "tools/import/import.h"
 
 #include <stdarg.h>

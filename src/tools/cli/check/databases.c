@@ -9,8 +9,8 @@
 #include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/resource_type.h"
-#include "resource/database/mariadb/table_scan.h"
-#include "resource/database/settings.h"
+#include "database/mariadb/table_scan.h"
+#include "database/settings.h"
 #include "state/paths.h"
 
 #include <errno.h>

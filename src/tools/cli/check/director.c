@@ -1,7 +1,7 @@
 /* The part of `haven check` that deals with directors (load balancers). It validates their ldirectord files,
  * checks IP forwarding, and reports whether established connections survive a failover. */
 #include "base/parse.h"
-#include "resource/director/plan.h"
+#include "director/plan.h"
 #include "tools/cli/offline.h"
 
 #include <errno.h>

@@ -99,7 +99,7 @@ static void examine_unit(struct search *s, const char *properties, enum relation
                         type, r->name, unit, enabled ? "enabled" : "active", unit);
 }
 
-/* Every start of a unit that has haven's drop-in goes through haven (resource/unit/protocol.h). */
+/* Every start of a unit that has haven's drop-in goes through haven (database/unit/protocol.h). */
 static bool has_controlled_unit(const char *units, const struct config_group *g,
                                 const struct config_resource *r)
 {

@@ -11,11 +11,11 @@
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "config/schema/schema.h"
+#include "mirror/fs/private_mount.h"
+#include "mirror/ipc.h"
+#include "mirror/net/keys.h"
+#include "mirror/request/format.h"
 #include "net/heartbeat/key.h"
-#include "resource/mirror/fs/private_mount.h"
-#include "resource/mirror/ipc.h"
-#include "resource/mirror/net/keys.h"
-#include "resource/mirror/request/format.h"
 #include "tools/cli/json_result.h"
 
 #include <errno.h>
@@ -32,7 +32,7 @@
 /* --- DRBD snapshots --- */
 
 /* Before a resynchronization overwrites changes that only this node has, haven saves them in an LVM snapshot
- * (src/resource/database/drbd/snapshot.c). */
+ * (src/database/drbd/snapshot.c). */
 
 #define LVM_TIMEOUT          span_s(20)
 #define LVM_OUTPUT_SIZE      (256 * 1024)
@@ -253,7 +253,7 @@ static enum cli_status cli_print_receiver_config(const struct config *c, const c
 
 /* Builds the two possible paths of the quarantine directory for the mirrored directory `path`. The quarantine
  * holds files whose changes never reached the active node. It is inside the mirrored directory if that is a
- * mount point, and otherwise next to it (src/resource/mirror/fs/tree.h). Both paths can exist, for example if
+ * mount point, and otherwise next to it (src/mirror/fs/tree.h). Both paths can exist, for example if
  * the directory's disk was not mounted for some time. */
 static void build_quarantine_paths(const char *path, char quarantine[static QUARANTINE_PATH_COUNT][PATH_MAX])
 {

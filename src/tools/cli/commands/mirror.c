@@ -7,7 +7,7 @@
 #include "base/net/ip.h"
 #include "base/text.h"
 #include "config/config.h"
-#include "resource/mirror/request/format.h"
+#include "mirror/request/format.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/offline.h"
 

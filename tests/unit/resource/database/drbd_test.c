@@ -1,5 +1,5 @@
 /* What is read of DRBD, what is done next, and what the kernel is told of the other copy. */
-#include "resource/database/drbd/drbd.h"
+#include "database/drbd/drbd.h"
 
 #include "base/text.h"
 

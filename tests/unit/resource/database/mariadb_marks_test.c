@@ -1,17 +1,17 @@
 /* The markers that haven keeps in a MariaDB data directory. Later releases must read these samples, so they never change. */
-#include "resource/database/mariadb/accounts.h"
-#include "resource/database/mariadb/replication/history.h"
-#include "resource/database/mariadb/table_scan.h"
-#include "resource/database/mysql_family/config/command_line.h"
-#include "resource/database/mysql_family/config/validate.h"
-#include "resource/database/mysql_family/directory.h"
-#include "resource/database/mysql_family/family.h"
-#include "resource/database/mysql_family/outside_run.h"
-#include "resource/database/mysql_family/saved_state.h"
+#include "database/mariadb/accounts.h"
+#include "database/mariadb/replication/history.h"
+#include "database/mariadb/table_scan.h"
+#include "database/mysql_family/config/command_line.h"
+#include "database/mysql_family/config/validate.h"
+#include "database/mysql_family/directory.h"
+#include "database/mysql_family/family.h"
+#include "database/mysql_family/outside_run.h"
+#include "database/mysql_family/saved_state.h"
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/database/replace_data.h"
+#include "database/replace_data.h"
 
 #include <fcntl.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* Reading MariaDB's files without a server: binary logs and table definitions. */
-#include "resource/database/mariadb/table_scan.h"
-#include "resource/database/mysql_family/directory.h"
-#include "resource/database/mysql_family/replication/binlog.h"
+#include "database/mariadb/table_scan.h"
+#include "database/mysql_family/directory.h"
+#include "database/mysql_family/replication/binlog.h"
 
 #include "base/file.h"
 #include "base/text.h"

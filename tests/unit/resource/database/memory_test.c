@@ -1,9 +1,9 @@
 /* K7: a copy proves itself by a mark beside the data and a memory that lies elsewhere. */
-#include "resource/database/persistent_state.h"
+#include "database/persistent_state.h"
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/database/keep_data.h"
+#include "database/keep_data.h"
 
 #include <errno.h>
 #include <setjmp.h>

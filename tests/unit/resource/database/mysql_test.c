@@ -1,8 +1,8 @@
 /* The parts of the MySQL engine that need no server: GTID sets, the binary log, persisted variables and the table scan. */
-#include "resource/database/mysql/binlog.h"
-#include "resource/database/mysql/persisted.h"
-#include "resource/database/mysql/table_scan.h"
-#include "resource/database/mysql_family/directory.h"
+#include "database/mysql/binlog.h"
+#include "database/mysql/persisted.h"
+#include "database/mysql/table_scan.h"
+#include "database/mysql_family/directory.h"
 
 #include "base/file.h"
 #include "base/text.h"

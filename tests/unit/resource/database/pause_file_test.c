@@ -1,5 +1,5 @@
 /* The file that records a pause of replay. Later releases must read these samples, so they never change. */
-#include "resource/database/operation.h"
+#include "database/operation.h"
 
 #include "base/file.h"
 

@@ -1,7 +1,7 @@
 /* The configuration files that haven generates for PostgreSQL, and its records of slots and of directories on other disks. A running
  * server keeps them through an upgrade of haven. Later releases must read these samples, so they never change. */
-#include "resource/database/postgresql/config/settings.h"
-#include "resource/database/postgresql/storage/layout.h"
+#include "database/postgresql/config/settings.h"
+#include "database/postgresql/storage/layout.h"
 
 #include "base/child/run.h"
 #include "base/file.h"

@@ -1,5 +1,5 @@
 /* The files that haven keeps in a PostgreSQL data directory. Later releases must read these samples, so they never change. */
-#include "resource/database/postgresql/postgresql_internal.h"
+#include "database/postgresql/postgresql_internal.h"
 
 #include "base/file.h"
 #include "base/text.h"

@@ -1,5 +1,5 @@
 /* The parts of the PostgreSQL engine that need no server. */
-#include "resource/database/postgresql/postgresql_internal.h"
+#include "database/postgresql/postgresql_internal.h"
 
 #include "base/text.h"
 

@@ -1,6 +1,6 @@
 /* What the core and haven-data say to each other: what one writes, the other reads, and bad messages are
  * refused whole. */
-#include "resource/database/protocol.h"
+#include "database/protocol.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* A farm of servers: verdicts and drains in, the wanted table out. */
-#include "resource/director/server_farm.h"
+#include "director/server_farm.h"
 
 #include <netinet/in.h>
 #include <setjmp.h>

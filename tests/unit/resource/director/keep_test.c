@@ -1,5 +1,5 @@
 /* What a director leaves in the run directory for the daemon after it. */
-#include "resource/director/saved_state.h"
+#include "director/saved_state.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* The kernel's IPVS, in a network of the test's own: what is made is what is read, and what ipvsadm sees.
  * Skipped where the kernel has no IPVS; tests/guest/test_director.py runs it where there is one. */
+#include "director/ipvs/ipvs.h"
 #include "random_table.h"
-#include "resource/director/ipvs/ipvs.h"
 
 #include <errno.h>
 #include <net/if.h>

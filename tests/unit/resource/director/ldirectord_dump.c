@@ -1,7 +1,7 @@
 /* What haven reads in ldirectord's files: `ldirectord-dump FILE...` prints for each what
  * tests/guest/ldirectord/dump.pl prints of ldirectord. */
-#include "resource/director/ldirectord/parser.h"
-#include "resource/director/plan.h"
+#include "director/ldirectord/parser.h"
+#include "director/plan.h"
 
 #include <errno.h>
 #include <netinet/in.h>

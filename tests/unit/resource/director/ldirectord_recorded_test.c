@@ -2,8 +2,8 @@
  * The servers there answer as tests/guest/ldirectord/world has set them up; here that is said of each check.
  * Named differences are in docs/ldirectord-differences.md. */
 #include "base/perl_regex.h"
-#include "resource/director/ldirectord/parser.h"
-#include "resource/director/server_farm.h"
+#include "director/ldirectord/parser.h"
+#include "director/server_farm.h"
 
 #include <errno.h>
 #include <jansson.h>

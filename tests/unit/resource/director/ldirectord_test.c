@@ -1,5 +1,5 @@
 /* ldirectord.cf: what the original takes, what it refuses, and what it makes of it. */
-#include "resource/director/ldirectord/parser.h"
+#include "director/ldirectord/parser.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,5 +1,5 @@
 /* The real server's own side, in a network of the test's own. Skipped without root. */
-#include "resource/director/loopback_vip.h"
+#include "director/loopback_vip.h"
 
 #include <errno.h>
 #include <sched.h>

@@ -1,10 +1,10 @@
 /* The table as commands for nftables. What leads from one table to another is tried in the kernel, in a
  * network of the test's own: that part is skipped without root, or without nft(8). */
-#include "resource/director/nft/digest.h"
-#include "resource/director/nft/events.h"
-#include "resource/director/nft/protocol.h"
-#include "resource/director/nft/ruleset.h"
-#include "resource/director/nft/slots.h"
+#include "director/nft/digest.h"
+#include "director/nft/events.h"
+#include "director/nft/protocol.h"
+#include "director/nft/ruleset.h"
+#include "director/nft/slots.h"
 
 #include <errno.h>
 #include <sched.h>

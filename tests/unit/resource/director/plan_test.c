@@ -1,8 +1,8 @@
 /* What a director is asked to do, from the configuration and from ldirectord's files. */
 #include "base/text.h"
-#include "resource/director/ldirectord/parser.h"
-#include "resource/director/plan.h"
-#include "resource/director/server_farm.h"
+#include "director/ldirectord/parser.h"
+#include "director/plan.h"
+#include "director/server_farm.h"
 
 #include <errno.h>
 #include <setjmp.h>

@@ -2,7 +2,7 @@
  */
 #pragma once
 
-#include "resource/director/lb_table.h"
+#include "director/lb_table.h"
 
 /* xorshift32 (Marsaglia 2003); never 0. */
 unsigned random_next(unsigned *seed, unsigned below);

@@ -1,5 +1,5 @@
 /* What is in the kernel of a director that only stands by. */
-#include "resource/director/standby_table.h"
+#include "director/standby_table.h"
 
 #include <errno.h>
 #include <netinet/in.h>

@@ -1,5 +1,5 @@
 /* The messages of a replay are those of sync-replay.hex, and a standby knows when it has all of them. */
-#include "resource/director/ipvs/sync.c" /* NOLINT(bugprone-suspicious-include) */
+#include "director/ipvs/sync.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
  * "deaf" keeps it from stopping, "slow" from leading, "exit" ends this program (once). "before" is a server from
  * before haven, which serves until there is an owner. */
 #include "base/file.h"
-#include "resource/database/protocol.h"
+#include "database/protocol.h"
 
 #include <fcntl.h>
 #include <poll.h>

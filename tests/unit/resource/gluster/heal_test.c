@@ -1,5 +1,5 @@
 /* What gluster says of its copies, in the words that haven has for it. */
-#include "resource/gluster/gluster.h"
+#include "storage/gluster/gluster.h"
 
 #include "base/text.h"
 
@@ -18,7 +18,7 @@ static const struct gluster_params three = {.volume = "pictures",
                                             .name = {"alpha", "beta", "gamma"},
                                             .address = {"10.0.0.1", "10.0.0.11", "10.0.0.12"}};
 
-/* resource/gluster/heal.c asks by it; what it would answer is given to gluster_parse_heal_status() here */
+/* storage/gluster/heal.c asks by it; what it would answer is given to gluster_parse_heal_status() here */
 int gluster_run_cli(char text[static GLUSTER_OUTPUT_SIZE], char *const *words)
 {
         return -1;

@@ -1,2 +1,2 @@
-test('gluster-heal', executable('test-gluster-heal', 'heal_test.c', '../../../../src/resource/gluster/heal.c', include_directories: inc,
+test('gluster-heal', executable('test-gluster-heal', 'heal_test.c', '../../../../src/storage/gluster/heal.c', include_directories: inc,
                                 dependencies: [base, cmocka]))

@@ -2,7 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/attributes.h"
+#include "mirror/fs/attributes.h"
 
 #include <pwd.h>
 #include <stdlib.h>

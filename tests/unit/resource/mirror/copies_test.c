@@ -2,7 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/write_protect.h"
+#include "mirror/fs/write_protect.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/manifest/manifest_internal.h"
-#include "resource/mirror/scan/content.h"
+#include "mirror/manifest/manifest_internal.h"
+#include "mirror/scan/content.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -2,9 +2,9 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/integrity/checker.h"
-#include "resource/mirror/integrity/repair.h"
-#include "resource/mirror/scan/content.h"
+#include "mirror/integrity/checker.h"
+#include "mirror/integrity/repair.h"
+#include "mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>

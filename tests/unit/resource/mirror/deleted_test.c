@@ -1,7 +1,7 @@
 /* The limits of a mass deletion, and the formats that one release leaves to the next: kept files and names in requests. */
-#include "resource/mirror/request/format.h"
-#include "resource/mirror/trash/deletions.h"
-#include "resource/mirror/trash/trash.h"
+#include "mirror/request/format.h"
+#include "mirror/trash/deletions.h"
+#include "mirror/trash/trash.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

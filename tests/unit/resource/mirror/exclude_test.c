@@ -2,7 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/scan/pattern.h"
+#include "mirror/scan/pattern.h"
 
 #include <stdio.h>
 #include <stdlib.h>

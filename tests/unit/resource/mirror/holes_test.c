@@ -1,6 +1,6 @@
 /* A sparse file is the same content as one with zeros, also for nodes of a release that reads them. */
-#include "resource/mirror/fs/sparse.h"
-#include "resource/mirror/net/chunk.h"
+#include "mirror/fs/sparse.h"
+#include "mirror/net/chunk.h"
 
 #include "base/text.h"
 

@@ -1,5 +1,5 @@
 /* What a copy may drop, believe and claim: the pure part of the rules M7 to M19. */
-#include "resource/mirror/apply/safety.h"
+#include "mirror/apply/safety.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,7 +2,7 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/trash/trash.h"
+#include "mirror/trash/trash.h"
 
 #include <errno.h>
 #include <pwd.h>

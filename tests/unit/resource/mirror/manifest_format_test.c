@@ -2,8 +2,8 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/fs/tree_metadata.h"
-#include "resource/mirror/scan/name_history.h"
+#include "mirror/fs/tree_metadata.h"
+#include "mirror/scan/name_history.h"
 
 #include <fcntl.h>
 #include <sqlite3.h>

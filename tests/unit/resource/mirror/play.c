@@ -1,7 +1,7 @@
 #include "play.h"
 
 #include "base/text.h"
-#include "resource/mirror/scan/content.h"
+#include "mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
  * without a core and step by step. */
 #pragma once
 
-#include "resource/mirror/primary/primary.h"
-#include "resource/mirror/replica/replica.h"
+#include "mirror/primary/primary.h"
+#include "mirror/replica/replica.h"
 
 #include <stdbool.h>
 

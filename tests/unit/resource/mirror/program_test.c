@@ -1,6 +1,6 @@
 /* The program itself, as the core runs it: test-mirror-program HAVEN-MIRROR. */
-#include "resource/mirror/ipc.h"
-#include "resource/mirror/manifest/manifest.h"
+#include "mirror/ipc.h"
+#include "mirror/manifest/manifest.h"
 
 #include "base/text.h"
 

@@ -16,7 +16,7 @@
 #include "play.h"
 
 #include "base/text.h"
-#include "resource/mirror/integrity/repair.h"
+#include "mirror/integrity/repair.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -244,8 +244,8 @@ class Build:
         return subprocess.run(command, cwd=self.directory, check=True, capture_output=True, text=True, **more).stdout
 
     def compile(self, name, text):
-        """The object of a changed file of src/resource/mirror."""
-        entry = next(e for e in self.commands if e["file"].endswith("src/resource/mirror/" + name))
+        """The object of a changed file of src/mirror."""
+        entry = next(e for e in self.commands if e["file"].endswith("src/mirror/" + name))
         source = "%s/%s" % (self.work, name.replace("/", "_"))
         output = source + ".o"
         with open(source, "w", encoding="utf-8") as f:
@@ -304,7 +304,7 @@ def changed_sources(row):
     texts = {}
     for file, old, new in zip(listed(files), listed(before), listed(after)):
         if file not in texts:
-            with open("%s/src/resource/mirror/%s" % (TOP, file), encoding="utf-8") as f:
+            with open("%s/src/mirror/%s" % (TOP, file), encoding="utf-8") as f:
                 texts[file] = f.read()
         found = texts[file].count(old)
         if found != 1:

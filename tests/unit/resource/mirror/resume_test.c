@@ -1,7 +1,7 @@
 /* After a promotion or a restart, replication resumes without a full scan or a full listing (mirror rules M38, M39). */
 #include "scene.h"
 
-#include "resource/mirror/manifest/manifest_internal.h"
+#include "mirror/manifest/manifest_internal.h"
 
 #include <unistd.h>
 

@@ -3,7 +3,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/mirror/scan/content.h"
+#include "mirror/scan/content.h"
 
 #include <errno.h>
 #include <fcntl.h>

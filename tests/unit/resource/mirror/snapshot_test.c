@@ -2,10 +2,10 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/backlog.h"
-#include "resource/mirror/scan/exclude.h"
-#include "resource/mirror/snapshot/scan.h"
-#include "resource/mirror/snapshot/snapshot.h"
+#include "mirror/backlog.h"
+#include "mirror/scan/exclude.h"
+#include "mirror/snapshot/scan.h"
+#include "mirror/snapshot/snapshot.h"
 
 #include <fcntl.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* Another user's sockets neither replace haven-mirror nor keep it from starting. */
 #include "base/text.h"
-#include "resource/mirror/net/listener.h"
-#include "resource/mirror/request/format.h"
+#include "mirror/net/listener.h"
+#include "mirror/request/format.h"
 
 #include <errno.h>
 #include <sched.h>

@@ -1,5 +1,5 @@
 /* What the core and haven-mirror say to each other arrives as it was meant, and nothing else does. */
-#include "resource/mirror/ipc.h"
+#include "mirror/ipc.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -3,7 +3,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
-#include "resource/mirror/primary/upload.h"
+#include "mirror/primary/upload.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

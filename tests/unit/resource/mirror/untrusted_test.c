@@ -3,8 +3,8 @@
 #include "scene.h"
 
 #include "base/text.h"
-#include "resource/mirror/trash/requests.h"
-#include "resource/mirror/trash/trash.h"
+#include "mirror/trash/requests.h"
+#include "mirror/trash/trash.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,7 +1,7 @@
 /* Large messages arrive in order with ordinary ones, and a connection on which frames are changed, lost or reordered ends. */
-#include "resource/mirror/net/channel.h"
-#include "resource/mirror/net/gcm.h"
-#include "resource/mirror/net/protocol.h"
+#include "mirror/net/channel.h"
+#include "mirror/net/gcm.h"
+#include "mirror/net/protocol.h"
 
 #include <errno.h>
 #include <pthread.h>

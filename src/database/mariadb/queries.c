@@ -1,0 +1,83 @@
+/* Reads the variables, positions and replication state of the local MariaDB server, for mysql_family/inspect.c. */
+#include "database/mariadb/replication/history.h"
+#include "database/mysql_family/family.h"
+
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+bool maria_query_variables(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        struct maria_server_state *now = &m->state;
+        auto_free_result MYSQL_RES *result = maria_query(
+                m,
+                "select @@global.read_only as read_only, @@global.server_id as number,"
+                " @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied,"
+                " @@global.gtid_binlog_state as history,"
+                " @@global.rpl_semi_sync_master_enabled as enabled,"
+                " @@global.rpl_semi_sync_master_wait_no_slave = 1 and"
+                " @@global.rpl_semi_sync_master_wait_point = 'AFTER_SYNC' and"
+                " @@global.rpl_semi_sync_master_timeout > 1000000000000 as endless,"
+                " case when @@global.binlog_format <> 'ROW' then 'binlog_format'"
+                " when @@global.sync_binlog <> 1 then 'sync_binlog'"
+                " when @@global.innodb_flush_log_at_trx_commit not in (1, 3) then 'innodb_flush_log_at_trx_commit'"
+                " when not @@global.gtid_strict_mode then 'gtid_strict_mode'"
+                " when @@global.slave_exec_mode <> 'STRICT' and not %d then 'slave_exec_mode' end as changed",
+                m->idempotent);
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+
+        if (row != NULL) {
+                now->read_only = maria_column_int(result, row, "read_only") != 0;
+                now->server_id = (uint32_t)strtoul(maria_column_value(result, row, "number"), NULL, 10);
+                text_copy(now->changed_variable, sizeof(now->changed_variable),
+                          maria_column_value(result, row, "changed"));
+                now->is_primary = !now->read_only;
+                now->semisync_enabled = maria_column_int(result, row, "enabled") != 0;
+                now->semisync_enforced = maria_column_int(result, row, "endless") != 0;
+                gtid_set_parse(maria_column_value(result, row, "written"), &now->binlog_pos);
+                gtid_set_parse(maria_column_value(result, row, "applied"), &now->slave_pos);
+                maria_history_observe(d, maria_column_value(result, row, "history"));
+                now->current_pos = now->binlog_pos;
+                gtid_set_merge(&now->current_pos, &now->slave_pos);
+        }
+        return row != NULL;
+}
+
+static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_slave_status *s)
+{
+        maria_parse_replica_status(result, row, s);
+        s->configured = s->host[0] != '\0';
+        s->uses_gtid = strcasecmp(maria_column_value(result, row, "Using_Gtid"), "No") != 0;
+        text_copy(s->relay_file, sizeof(s->relay_file), maria_column_value(result, row, "Relay_Log_File"));
+        s->relay_offset = strtoull(maria_column_value(result, row, "Relay_Log_Pos"), NULL, 10);
+        s->received_unknown = !gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &s->received);
+}
+
+bool maria_query_replication(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        auto_free_result MYSQL_RES *result = maria_query(m, "show slave status");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+
+        if (row != NULL)
+                parse_slave_status(result, row, &m->state.slave);
+        return result != NULL;
+}
+
+bool maria_record_sync_start(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        auto_free_result MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+
+        return row != NULL && row[0] != NULL && gtid_set_parse(row[0], &m->sync_start_position);
+}
+
+bool maria_has_reached_sync_start(const struct data_context *d, uint8_t node)
+{
+        const struct maria_engine *m = d->engine_state;
+
+        return gtid_set_includes(&m->peer[node].received, &m->sync_start_position);
+}

@@ -1,0 +1,124 @@
+/* Detects a replaced server program or library (upgrade.h). */
+#include "database/package/upgrade.h"
+
+#include "base/cleanup.h"
+#include "base/path.h"
+#include "base/system/proc.h"
+#include "base/text.h"
+#include "database/operation.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define CHECK_INTERVAL_MS         1000
+#define LIBRARY_CHECK_INTERVAL_MS 10000
+/* The time without a package manager after which the upgrade counts as complete. apt runs dpkg several times.
+ * The primary waits longer, so that the replicas go first if all nodes are upgraded together. */
+#define REPLICA_QUIET_MS 5000
+#define PRIMARY_QUIET_MS 10000
+#define POSTPONE_MS      60000
+
+static struct {
+        pid_t pid;
+        uint64_t next_check, next_library_check;
+        char library[PATH_MAX]; /* A library that was replaced, or "". */
+        char program[PATH_MAX]; /* "" unless the program was replaced. */
+        uint64_t quiet_since;
+        char obstacle[DATA_WARNING_SIZE];
+        uint64_t postponed_until;
+} upgrade;
+static uint64_t stopped_until;
+
+static void check_program(void)
+{
+        static const char suffix[] = " (deleted)";
+        char *program = upgrade.program;
+        bool was_replaced = program[0] != '\0';
+
+        ssize_t n = readlink(PATH_FORMAT("/proc/%d/exe", (int)upgrade.pid), program, PATH_MAX - 1) -
+                    (ssize_t)strlen(suffix);
+        program[n > 0 && memcmp(program + n, suffix, strlen(suffix)) == 0 ? n : 0] = '\0';
+        if (program[0] && (!was_replaced || access(program, X_OK) != 0 || proc_is_package_manager_running()))
+                upgrade.quiet_since = data_now_ms();
+}
+
+/* haven's own preloaded library does not count, because an upgrade of haven requires no restart of a server. */
+static void check_libraries(void)
+{
+        auto_fclose FILE *maps = fopen(PATH_FORMAT("/proc/%d/maps", (int)upgrade.pid), "re");
+        char line[PATH_MAX + 128];
+
+        while (maps && !upgrade.library[0] && fgets(line, sizeof(line), maps)) {
+                const char *path = strchr(line, '/'), *end = path ? strstr(path, " (deleted)\n") : NULL;
+                if (end && strstr(line, " r-xp ") && strstr(path, ".so") && !strstr(path, "/haven-preload-"))
+                        text_format(upgrade.library, PATH_MAX, "%.*s", (int)(end - path), path);
+        }
+}
+
+static const char *find_obstacle(const struct data_context *d)
+{
+        if (access(upgrade.program, X_OK) != 0)
+                return "the program no longer exists";
+        if (d->desired.manual_restart)
+                return "'manual-restart' is set";
+        if (d->desired.alone)
+                return "maintenance mode is on";
+        if (data_pause_is_active())
+                return "replay is paused";
+        return data_now_ms() < upgrade.postponed_until ? upgrade.obstacle : NULL;
+}
+
+void data_upgrade_inspect(struct data_context *d)
+{
+        uint64_t now = data_now_ms();
+        char text[DATA_WARNING_SIZE];
+
+        if ((d->unit_request == DATA_UNIT_STOP || now < stopped_until) && proc_is_package_manager_running())
+                stopped_until = now + REPLICA_QUIET_MS;
+        if (upgrade.pid != d->inspection.pid)
+                upgrade = (typeof(upgrade)){.pid = d->inspection.pid};
+        if (upgrade.pid > 0 && now >= upgrade.next_check) {
+                upgrade.next_check = now + CHECK_INTERVAL_MS;
+                check_program();
+        }
+        if (upgrade.pid > 0 && now >= upgrade.next_library_check) {
+                upgrade.next_library_check = now + LIBRARY_CHECK_INTERVAL_MS;
+                check_libraries();
+        }
+        if (upgrade.library[0] && !upgrade.program[0]) {
+                text_format(
+                        text, sizeof(text),
+                        "%s was replaced after the server started; the server uses the old library until it restarts",
+                        upgrade.library);
+                data_set_warning(d, DATA_WARN_RESTART_NEEDED, text);
+        }
+        if (!upgrade.program[0] || !d->has_desired)
+                return;
+        const char *obstacle = find_obstacle(d);
+        uint64_t quiet = d->observed.role == DATA_ROLE_PRIMARY ? PRIMARY_QUIET_MS : REPLICA_QUIET_MS;
+        d->observed.upgrade = obstacle                             ? DATA_UPGRADE_NONE
+                              : now >= upgrade.quiet_since + quiet ? DATA_UPGRADE_DUE
+                                                                   : DATA_UPGRADE_COMING;
+        text_format(text, sizeof(text), "%s was replaced after the server started; %s%s", upgrade.program,
+                    obstacle ? "haven does not restart the server: " : "haven restarts the server ",
+                    obstacle                                ? obstacle
+                    : d->observed.role == DATA_ROLE_PRIMARY ? "when a replica can take over"
+                                                            : "when the upgrade has finished");
+        data_set_warning(d, DATA_WARN_RESTART_NEEDED, text);
+}
+
+void data_upgrade_postpone(const char *why)
+{
+        text_copy(upgrade.obstacle, sizeof(upgrade.obstacle), why);
+        upgrade.postponed_until = data_now_ms() + POSTPONE_MS;
+}
+
+bool data_upgrade_delays_start(struct data_context *d)
+{
+        if (data_now_ms() >= stopped_until || d->desired.goal == DATA_GOAL_PRIMARY)
+                return false;
+        data_set_status(d, "the server is stopped until its package has been upgraded");
+        return true;
+}

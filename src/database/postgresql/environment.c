@@ -1,0 +1,77 @@
+/* What Debian's pg_ctlcluster provides for a server: the variables of the file `environment` beside
+ * postgresql.conf, and the directories that a reboot removes. */
+#include "database/postgresql/config/settings.h"
+
+#include "base/parse.h"
+#include "base/text.h"
+#include "database/package/unit.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define FREEBIND_LIBRARY "haven-freebind.so"
+
+static struct {
+        char **item;
+        size_t count;
+} variables;
+
+static void add_variable(const char *name, const char *value)
+{
+        variables.item = reallocarray(variables.item, variables.count + 2, sizeof(*variables.item));
+        if (variables.item == NULL || asprintf(&variables.item[variables.count++], "%s=%s", name, value) < 0)
+                abort();
+        variables.item[variables.count] = NULL;
+}
+
+/* The library lets the server listen on a virtual IP that this node does not have yet. */
+static void preload_freebind(const char *configured)
+{
+        char preload[2 * PG_PATH_SIZE];
+
+        text_format(preload, sizeof(preload), "%s/" FREEBIND_LIBRARY " %s", data_program_directory(),
+                    configured ? configured : "");
+        add_variable("LD_PRELOAD", preload);
+}
+
+char *const *pg_build_environment(const struct data_context *d, bool for_postmaster)
+{
+        const struct pg_engine *pg = pg_get_engine(d);
+        const char *slash = strrchr(pg->install.config, '/');
+        char path[PG_PATH_SIZE];
+        struct pg_conf file = {0};
+
+        assert(slash != NULL);
+        while (variables.count > 0)
+                free(variables.item[--variables.count]);
+        text_format(path, sizeof(path), "%.*s/environment", (int)(slash - pg->install.config),
+                    pg->install.config);
+        if (text_starts_with(path, "/etc/"))
+                pg_conf_read_variables(&file, path);
+        for (size_t i = 0; i < file.count; i++)
+                add_variable(file.entry[i].name, file.entry[i].value);
+        /* Its unit protects the postmaster from the OOM killer. This makes its children give that up. */
+        if (for_postmaster)
+                add_variable("PG_OOM_ADJUST_FILE", "/proc/self/oom_score_adj");
+        if (for_postmaster && strcmp(pg_conf_value(&pg->files.conf, "listen_addresses", ""), "*") != 0)
+                preload_freebind(pg_conf_value(&file, "LD_PRELOAD", data_unit_getenv("LD_PRELOAD")));
+        pg_conf_free(&file);
+        return variables.count > 0 ? variables.item : NULL;
+}
+
+void pg_create_runtime_directories(const struct data_context *d)
+{
+        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
+        const char *statistics = pg_conf_value(conf, "stats_temp_directory", "");
+        const char *sockets = pg_conf_value(conf, "unix_socket_directories", "");
+        char directory[DATA_PATH_SIZE];
+
+        if (statistics[0] == '/')
+                (void)mkdir(statistics, 0700);
+        while (pg_conf_next_item(&sockets, directory, sizeof(directory)))
+                if (directory[0] == '/' && mkdir(directory, 0700) == 0)
+                        (void)chmod(directory, 02775);
+}

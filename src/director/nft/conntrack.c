@@ -1,0 +1,212 @@
+/* Scans the kernel's conntrack table over netlink for haven-nft. See conntrack.h. */
+#include "director/nft/conntrack.h"
+
+#include "director/nft/digest.h"
+
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <linux/netfilter/nf_conntrack_common.h>
+#include <linux/netfilter/nf_conntrack_tcp.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <linux/netfilter/nfnetlink_conntrack.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* One direction of a connection (a conntrack tuple). */
+struct conntrack_tuple {
+        struct ip from, to;
+        uint16_t from_port, to_port;
+        uint8_t protocol;
+};
+
+struct conntrack_scan {
+        /* `delete_socket` sends deletions while `socket` is reading the dump */
+        struct mnl_socket *socket, *delete_socket;
+        struct nft_server_connections *list;
+        size_t count;
+};
+
+static int compare_key_to_name(const void *name, const void *one)
+{
+        return strcmp(name, ((const struct nft_server_connections *)one)->name);
+}
+
+static void parse_ip(const struct nlattr *a, sa_family_t family, struct ip *to)
+{
+        to->family = family;
+        if (mnl_attr_get_payload_len(a) == ip_size(to))
+                memcpy(to->bytes, mnl_attr_get_payload(a), ip_size(to));
+}
+
+static void parse_tuple_addresses(const struct nlattr *nest, struct conntrack_tuple *ret_tuple)
+{
+        const struct nlattr *a;
+
+        mnl_attr_for_each_nested(a, nest)
+        {
+                switch (mnl_attr_get_type(a)) {
+                case CTA_IP_V4_SRC: parse_ip(a, AF_INET, &ret_tuple->from); break;
+                case CTA_IP_V4_DST: parse_ip(a, AF_INET, &ret_tuple->to); break;
+                case CTA_IP_V6_SRC: parse_ip(a, AF_INET6, &ret_tuple->from); break;
+                case CTA_IP_V6_DST: parse_ip(a, AF_INET6, &ret_tuple->to); break;
+                }
+        }
+}
+
+static void parse_tuple_ports(const struct nlattr *nest, struct conntrack_tuple *ret_tuple)
+{
+        const struct nlattr *a;
+
+        mnl_attr_for_each_nested(a, nest)
+        {
+                switch (mnl_attr_get_type(a)) {
+                case CTA_PROTO_NUM: ret_tuple->protocol = mnl_attr_get_u8(a); break;
+                case CTA_PROTO_SRC_PORT: ret_tuple->from_port = ntohs(mnl_attr_get_u16(a)); break;
+                case CTA_PROTO_DST_PORT: ret_tuple->to_port = ntohs(mnl_attr_get_u16(a)); break;
+                }
+        }
+}
+
+static void parse_tuple(const struct nlattr *tuple, struct conntrack_tuple *ret_tuple)
+{
+        const struct nlattr *a;
+
+        mnl_attr_for_each_nested(a, tuple)
+        {
+                if (mnl_attr_get_type(a) == CTA_TUPLE_IP)
+                        parse_tuple_addresses(a, ret_tuple);
+                else if (mnl_attr_get_type(a) == CTA_TUPLE_PROTO)
+                        parse_tuple_ports(a, ret_tuple);
+        }
+}
+
+static uint8_t parse_tcp_state(const struct nlattr *protocol_info)
+{
+        const struct nlattr *tcp, *a;
+
+        mnl_attr_for_each_nested(tcp, protocol_info)
+        {
+                if (mnl_attr_get_type(tcp) != CTA_PROTOINFO_TCP)
+                        continue;
+                mnl_attr_for_each_nested(a, tcp)
+                {
+                        if (mnl_attr_get_type(a) == CTA_PROTOINFO_TCP_STATE)
+                                return mnl_attr_get_u8(a);
+                }
+        }
+        return TCP_CONNTRACK_NONE;
+}
+
+/* Deletes a conntrack entry. The client is not notified; it finds out when the next packet in either
+ * direction matches no connection. */
+static void delete_connection(struct conntrack_scan *scan, sa_family_t family, const struct nlattr *original,
+                              const struct nlattr *zone)
+{
+        char buffer[512];
+        struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
+        struct nfgenmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+        request->nlmsg_type = NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_DELETE;
+        request->nlmsg_flags = NLM_F_REQUEST;
+        head->nfgen_family = (uint8_t)family;
+        head->version = NFNETLINK_V0;
+        mnl_attr_put(request, CTA_TUPLE_ORIG | NLA_F_NESTED, mnl_attr_get_payload_len(original),
+                     mnl_attr_get_payload(original));
+        if (zone)
+                mnl_attr_put(request, CTA_ZONE, mnl_attr_get_payload_len(zone), mnl_attr_get_payload(zone));
+        /* Errors are ignored, because the connection might already have ended by itself. */
+        (void)mnl_socket_sendto(scan->delete_socket, request, request->nlmsg_len);
+}
+
+static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
+{
+        struct conntrack_scan *scan = user;
+        const struct nfgenmsg *head = mnl_nlmsg_get_payload(message);
+        const struct nlattr *a, *original = NULL, *zone = NULL;
+        struct conntrack_tuple asked = {0}, answered = {0};
+        uint32_t status = 0;
+        uint8_t state = TCP_CONNTRACK_NONE;
+        struct lb_service_key key = {0};
+        char name[NFT_OBJECT_NAME_SIZE];
+
+        mnl_attr_for_each(a, message, sizeof(*head))
+        {
+                switch (mnl_attr_get_type(a)) {
+                case CTA_TUPLE_ORIG:
+                        original = a;
+                        parse_tuple(a, &asked);
+                        break;
+                case CTA_TUPLE_REPLY: parse_tuple(a, &answered); break;
+                case CTA_STATUS: status = ntohl(mnl_attr_get_u32(a)); break;
+                case CTA_PROTOINFO: state = parse_tcp_state(a); break;
+                case CTA_ZONE: zone = a; break;
+                }
+        }
+        if (!(status & IPS_NAT_MASK) || !original)
+                return MNL_CB_OK;
+        key.protocol = asked.protocol;
+        if (status & IPS_DST_NAT) {
+                key.ip = asked.to;
+                key.port = asked.to_port;
+                nft_server_name(&key, &answered.from, answered.from_port, name);
+        } else {
+                /* Only the source is translated. This happens after a failover, if the first packet that
+                 * conntrack saw came from the real server. The original and reply directions are then
+                 * swapped. */
+                key.ip = answered.to;
+                key.port = answered.to_port;
+                nft_server_name(&key, &asked.from, asked.from_port, name);
+        }
+        struct nft_server_connections *c =
+                bsearch(name, scan->list, scan->count, sizeof(*scan->list), compare_key_to_name);
+        if (!c)
+                return MNL_CB_OK;
+        if (c->flush)
+                delete_connection(scan, (sa_family_t)head->nfgen_family, original, zone);
+        else if (asked.protocol == IPPROTO_TCP ? state == TCP_CONNTRACK_ESTABLISHED
+                                               : (status & IPS_SEEN_REPLY) != 0)
+                c->active++;
+        else
+                c->inactive++;
+        return MNL_CB_OK;
+}
+
+static int dump_connections(struct conntrack_scan *scan)
+{
+        char buffer[256];
+        struct nlmsghdr *request = mnl_nlmsg_put_header(buffer);
+        struct nfgenmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+        request->nlmsg_type = NFNL_SUBSYS_CTNETLINK << 8 | IPCTNL_MSG_CT_GET;
+        request->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
+        request->nlmsg_seq = 1;
+        head->nfgen_family = AF_UNSPEC;
+        head->version = NFNETLINK_V0;
+        return nft_netlink_query(scan->socket, request, on_conntrack_entry, scan);
+}
+
+static struct mnl_socket *open_netlink_socket(void)
+{
+        struct mnl_socket *s = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+
+        if (s && mnl_socket_bind(s, 0, MNL_SOCKET_AUTOPID) == -1) {
+                mnl_socket_close(s);
+                s = NULL;
+        }
+        return s;
+}
+
+int nft_conntrack_scan(struct nft_server_connections *list, size_t count)
+{
+        struct conntrack_scan scan = {.socket = open_netlink_socket(),
+                                      .delete_socket = open_netlink_socket(),
+                                      .list = list,
+                                      .count = count};
+        int error = scan.socket && scan.delete_socket ? dump_connections(&scan) : -errno;
+
+        if (scan.socket)
+                mnl_socket_close(scan.socket);
+        if (scan.delete_socket)
+                mnl_socket_close(scan.delete_socket);
+        return error;
+}

@@ -1,0 +1,3 @@
+subdir('mount')
+subdir('gluster')
+subdir('nfs')
