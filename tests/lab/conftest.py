@@ -8,6 +8,8 @@
     post      a machine with a mail server that keeps every mail (lab/post.py)
     switch    a power switch for fencing (lab/switch.py)
 
+With the mark `simulated`, the lab runs on a simulated clock, and a cluster has haven's default timing.
+
 Whatever a test leaves running, and however it ends, is gone after it. The addresses of a haven cluster are guarded:
 a second holder fails the test, unless it asked for an allowance."""
 import os
@@ -17,7 +19,7 @@ import pytest
 
 from lab import Prober
 from lab.fixtures import lab, pytest_addoption, pytest_configure
-from lab.haven import CALM, Cluster
+from lab.haven import CALM, OWN, Cluster
 from lab.post import Post
 from lab.server import Servers
 from lab.switch import Switch
@@ -42,7 +44,7 @@ def cluster_maker(request, lab, kind):
     made = request.node.haven_clusters = []
 
     def make(*arguments, **named):
-        made.append(kind(lab, *arguments, **{"timing": CALM, **named}))
+        made.append(kind(lab, *arguments, **{"timing": OWN if lab.simulated else CALM, **named}))
         return made[-1]
 
     yield make

@@ -13,6 +13,7 @@ BUILD = ("meson", "Makefile", "tests/runner/builds.py")
 PRODUCT = BUILD + ("src/", "include/", "bin/", "packaging/", "debian/")
 PAGES = ("docs/", "man/", "README.md")
 LABS = ("tests/lab/", "tests/guest/")
+LAB_TOOLS = ("tests/lab", "tests/lab/lab", "tests/lab/simclock")
 SIMULATOR = BUILD + ("sim/", "src/base/", "src/cluster/", "src/quorum/disk/", "src/mirror/manifest/", "tests/rules/",
                      "tests/unit/cluster/")
 # These directories concern only the lab tests that mention one of the words. All other source files concern all tests.
@@ -107,7 +108,7 @@ class Keys:
             files |= self.below(PAGES)
         # The tools at the top of the lab serve all tests. Data in a subdirectory serves the tests beside and above it.
         files |= {file for file in self.below(LABS) if not file.endswith((".py", ".md"))
-                  and (os.path.dirname(file) in ("tests/lab", "tests/lab/lab") or file.startswith(os.path.dirname(path)))}
+                  and (os.path.dirname(file) in LAB_TOOLS or file.startswith(os.path.dirname(path)))}
         return files | shared, leaves
 
     @functools.cache

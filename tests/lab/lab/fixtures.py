@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from . import Lab, clock, seed
+from .simulated import SimulatedLab
 
 
 class Cost:
@@ -56,6 +57,7 @@ def pytest_configure(config):
     # a polite kill of the test run must clean up as Ctrl-C does
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     config.addinivalue_line("markers", "memory: the lab's directory is in memory, for databases (lab/sweep.py says why)")
+    config.addinivalue_line("markers", "simulated: the lab runs on a simulated clock (lab/simulated.py); it takes the argument `seed`")
     config.addinivalue_line("markers", "timing: asserts a short outage or duration, and runs while no compiler does")
 
 
@@ -65,7 +67,9 @@ def pytest_addoption(parser):
 
 @pytest.fixture
 def lab(request):
-    with Lab(keep=request.config.getoption("--keep"), memory=request.node.get_closest_marker("memory") is not None) as made:
+    keep, simulated = request.config.getoption("--keep"), request.node.get_closest_marker("simulated")
+    memory = request.node.get_closest_marker("memory") is not None
+    with SimulatedLab(keep=keep, **simulated.kwargs) if simulated else Lab(keep=keep, memory=memory) as made:
         yield made
         for check in made.final_checks:
             check()

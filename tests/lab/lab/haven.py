@@ -14,10 +14,8 @@ import re
 import shutil
 import signal
 import socket
-import subprocess
-import time
 
-from .clock import now, wait_for
+from .clock import await_readable, now, run_process, sleep, wait_for
 from .probe import ECHO_PORT, LATE, start_echo
 from .tools import build, built, run, tool
 from .watch import Guard, Watcher
@@ -166,8 +164,7 @@ class Node:
     def haven(self, *words, check=True, timeout=180):
         """haven(8) against this node's daemon: CompletedProcess; with `check`, exit status 0 is demanded. It reaches no
         network: a command that sends something by itself is for self.machine.run()."""
-        done = subprocess.run(["nsenter", "--net=/run/netns/" + self.cluster.lab.room, haven_program(), "-s", self.socket, *words],
-                              capture_output=True, text=True, timeout=timeout, check=False)
+        done = run_process(["nsenter", "--net=/run/netns/" + self.cluster.lab.room, haven_program(), "-s", self.socket, *words], timeout)
         if check:
             assert done.returncode == 0, "haven %s on %s: exit %d: %s" % (
                 " ".join(words), self.name, done.returncode, (done.stderr or done.stdout).strip())
@@ -185,7 +182,7 @@ class Node:
             answers = self.ask_once(command, max(0.1, until - now()))
             if answers and answers[-1].get("ok") or now() > until or not self.running():
                 return answers
-            time.sleep(0.02)
+            sleep(0.02)
 
     def ask_once(self, command, timeout):
         answers = []
@@ -193,9 +190,14 @@ class Node:
             s.settimeout(timeout)
             s.connect(self.socket_path())
             s.sendall(b'{"command": "%s"}\n' % command.encode())
-            with s.makefile("rb") as lines:
-                while not answers or "ok" not in answers[-1]:
-                    answers.append(json.loads(lines.readline()))  # an empty line is the end, and a ValueError
+            rest = b""
+            while not answers or "ok" not in answers[-1]:
+                await_readable(s, timeout)
+                received = s.recv(1 << 20)
+                if not received:
+                    break
+                *lines, rest = (rest + received).split(b"\n")
+                answers += map(json.loads, lines)
         return answers
 
     def status(self):

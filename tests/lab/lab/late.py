@@ -43,6 +43,11 @@ class Late:
         self.ends.set()
         self.thread.join()
 
+    def disable(self):
+        """On the simulated clock, a busy computer delays nothing."""
+        self.ends.set()
+        self.thread.join()
+
     def measured(self, start, end):
         """Seconds of start..end in which something on one of the machines wanted a CPU and had none."""
         first = max(0, bisect.bisect_right(self.times, start) - 1)

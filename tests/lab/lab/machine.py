@@ -7,7 +7,7 @@ import subprocess
 import uuid
 
 from . import daemons, sweep
-from .clock import now, wait_for
+from .clock import Popen, now, run_process, settle, wait_for
 from .disks import Disk
 from .tools import ROOT, build, run, tool
 
@@ -60,9 +60,8 @@ class Process:
         self.machine, self.name, self.log = machine, name, log
         told, tell = os.pipe()
         with open(log, "ab") as out:
-            self.wrapper = subprocess.Popen(machine.enter(tell) + command, stdin=subprocess.DEVNULL,
-                                            stdout=subprocess.PIPE if pipe else out, stderr=out, text=True,
-                                            pass_fds=(tell,), start_new_session=True)
+            self.wrapper = Popen(machine.enter(tell) + command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE if pipe else out,
+                                 stderr=out, text=True, pass_fds=(tell,), start_new_session=True)
         self.stdout = self.wrapper.stdout
         os.close(tell)
         with os.fdopen(told) as f:
@@ -70,6 +69,7 @@ class Process:
         if not line:
             raise RuntimeError("%s on %s did not start: %s" % (name, machine.name, self.output().strip()))
         self.pid = int(line)
+        settle()
 
     def alive(self):
         return self.wrapper.poll() is None
@@ -81,6 +81,7 @@ class Process:
         if self.alive():
             with contextlib.suppress(ProcessLookupError):  # it ended meanwhile
                 os.kill(self.pid, number)
+            settle()
 
     def stop(self, timeout=60):
         """SIGTERM, and after `timeout` SIGKILL. Returns the exit status."""
@@ -166,6 +167,7 @@ class Machine:
         self.init, self.init_pid = None, 0
         if self.cgroup:
             sweep.cgroup_remove(self.cgroup)
+        settle()
 
     @property
     def powered(self):
@@ -204,9 +206,8 @@ class Machine:
         """Runs a command to its end: subprocess.CompletedProcess with text. With `check`, failure is an error."""
         null = os.open("/dev/null", os.O_WRONLY)
         try:
-            done = subprocess.run(self.enter(null) + [str(c) for c in command], capture_output=True, text=True,
-                                  input=input, stdin=None if input is not None else subprocess.DEVNULL,
-                                  pass_fds=(null,), timeout=timeout, check=False)
+            done = run_process(self.enter(null) + [str(c) for c in command], timeout, input,
+                               stdin=None if input is not None else subprocess.DEVNULL, pass_fds=(null,))
         finally:
             os.close(null)
         if check and done.returncode != 0:
@@ -262,6 +263,7 @@ class Machine:
                     pass
         if number == signal.SIGKILL:
             wait_for(lambda: all(map(is_gone, pids)), 30, "processes %s die" % pids, 0.001)
+        settle()
         return now()
 
     # what the kernel says

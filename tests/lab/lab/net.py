@@ -17,10 +17,9 @@ the network; the other end, its switch port, is in the switch room. Network numb
 import contextlib
 import itertools
 import tempfile
-import time
 
 from . import sweep
-from .clock import now
+from .clock import now, sleep
 from .late import Late
 from .machine import Machine
 from .rtnl import Rtnl
@@ -52,6 +51,7 @@ table bridge lab {
 
 class Lab:
     made = 0  # labs of this process, for names of their own
+    simulated = False
 
     def __init__(self, networks=("front", "back"), keep=False, prefixes=None, memory=False):
         sweep.leftovers()
@@ -228,7 +228,7 @@ class Lab:
         ports = {(self.port(a, net), self.port(b, net)) for a in machines for b in self.nodes if a is not b for net in a.address}
         self.nft("".join('add element bridge lab held { "%s" . "%s", "%s" . "%s" }\n' % (a, b, b, a) for a, b in ports))
         try:
-            time.sleep(HOLD)
+            sleep(HOLD)
             yield
         finally:
             self.nft("flush set bridge lab held\n")

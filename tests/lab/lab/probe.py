@@ -8,6 +8,7 @@ from .tools import tool
 ECHO_PORT = 7777
 LATE = 0.1  # prober.c's LATE_US: an answer this late is none
 INTERVAL = 0.002
+SIMULATED_INTERVAL = 0.05  # Each request is a step of the simulated clock.
 
 Outage = collections.namedtuple("Outage", "start end lost")  # end None: still going on
 
@@ -27,7 +28,8 @@ def listening(machine, port):
 class Prober:
     """Probes from `client` from now on, until stop(). Outages are those of prober.c: only lost requests count."""
 
-    def __init__(self, client, address, port=ECHO_PORT, interval=INTERVAL):
+    def __init__(self, client, address, port=ECHO_PORT, interval=None):
+        interval = interval or (SIMULATED_INTERVAL if client.lab.simulated else INTERVAL)
         self.interval, self.late = interval, client.lab.late
         self.lock = threading.Lock()
         self.outages = []

@@ -10,7 +10,7 @@ import subprocess
 import threading
 
 from .ask import Asker
-from .clock import now, wait_for
+from .clock import Popen, now, wait_for
 from .tools import tool
 
 # Seconds of an overlap that are nobody's: a computer stands still between two of its processes, too.
@@ -33,7 +33,7 @@ class Watcher:
         self.asked, self.answered = 0, -1  # questions whether all is known; -1: it does not run yet
         self.interfaces = {}  # (node, address) -> set of interfaces that have it now
         self.spans = {}  # (node, address) -> [[from, until or None]]
-        self.process = subprocess.Popen(
+        self.process = Popen(
             [tool("watcher")] + ["%s=%s" % (m.name, m.netns_path) for m in lab.nodes],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.thread = threading.Thread(target=self.read, daemon=True)

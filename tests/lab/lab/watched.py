@@ -2,7 +2,8 @@
 import json
 import os
 
-from .clock import now, wait_for
+from . import clock
+from .clock import now, sleep, wait_for
 
 WEB = 8080
 CHECK = "interval = 1s  quick = 200ms  timeout = 1s  fall = 2  rise = 1"
@@ -44,5 +45,8 @@ def leader(c):
 
 
 def quiet_for(seconds):
+    if clock.SIMULATED:
+        sleep(seconds)
+        return
     start = now()
     wait_for(lambda: now() > start + seconds, seconds + 5, "time to pass")

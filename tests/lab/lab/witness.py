@@ -7,9 +7,8 @@
 import json
 import os
 import shutil
-import subprocess
 
-from .clock import wait_for
+from .clock import run_process, wait_for
 from .haven import haven_program, havend_program
 
 
@@ -55,8 +54,7 @@ class Witness:
         shutil.copytree(self.state_dir + ".copy", self.state_dir)
 
     def haven(self, *words):
-        return subprocess.run([haven_program(), "-s", self.socket, *words], capture_output=True, text=True,
-                              timeout=180, check=False)
+        return run_process([haven_program(), "-s", self.socket, *words], 180)
 
     def status(self):
         done = self.haven("status", "--json")

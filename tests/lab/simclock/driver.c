@@ -1,0 +1,364 @@
+/* Advances the simulated clock. The test process loads this library (lab/simulated.py).
+ *
+ * When all other threads of the test process and of its descendants sleep, the clock jumps to the next
+ * deadline, and one thread is woken. The caller confines them all to one processor. A pass over their states
+ * is therefore a snapshot, unless this thread has lost the processor during the pass. */
+#include "shared.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/bpf.h>
+#include <linux/futex.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+
+#define EXPORT                 __attribute__((visibility("default")))
+#define THREADS_MAX            900 /* Each takes a descriptor. */
+#define ORIGIN_NS              (10000000 * NS_PER_S)
+#define SLICE_NS               (500 * NS_PER_MS) /* The real time after which simclock_run() returns. */
+#define NAP_MIN_NS             200000
+#define NAP_MAX_NS             (4 * NS_PER_MS)
+#define CGROUP_NOTIFICATION_NS (25 * NS_PER_MS) /* The kernel's limit is 10 ms, on a coarse timer. */
+
+enum outcome { OUTCOME_REACHED, OUTCOME_READABLE, OUTCOME_RUNNING, OUTCOME_STUCK };
+
+static struct thread {
+        pid_t process, id; /* On the host. */
+        int stat_fd;
+        uint64_t key;
+} threads[THREADS_MAX];
+static int thread_count;
+
+static struct simclock *shared;
+static int last_pid_fd, bpf_map_fd;
+static long last_pid; /* The host's newest process ID when `threads` was last complete. */
+static _Atomic int64_t *bpf_time;
+static uint32_t exit_count;
+
+/* Functions for lab/simulated.py. */
+EXPORT int simclock_open(const char *path, uint64_t seed, pid_t softirq_thread);
+EXPORT void simclock_close(void);
+EXPORT int64_t simclock_now(void);
+EXPORT pid_t simclock_thread(int index);
+EXPORT int simclock_run(int64_t until, int fd);
+
+static int64_t real_time(clockid_t id)
+{
+        struct timespec t;
+
+        clock_gettime(id, &t);
+        return t.tv_sec * NS_PER_S + t.tv_nsec;
+}
+
+static FILE *open_proc_file(pid_t process, pid_t id, const char *name)
+{
+        char path[64];
+
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", process, id, name);
+        return fopen(path, "re");
+}
+
+/* --- The threads --- */
+
+static uint64_t read_key(pid_t process, pid_t id)
+{
+        FILE *status = open_proc_file(process, id, "status");
+        struct stat namespace;
+        char text[256];
+        int inner_id = 0;
+
+        while (status && !inner_id && fgets(text, sizeof(text), status))
+                if (strncmp(text, "NSpid:", 6) == 0)
+                        inner_id = atoi(strrchr(text, '\t'));
+        if (status)
+                fclose(status);
+        snprintf(text, sizeof(text), "/proc/%d/ns/pid", id);
+        return stat(text, &namespace) == 0 ? simclock_thread_key(namespace.st_ino, inner_id) : 0;
+}
+
+static void add_thread(pid_t process, pid_t id)
+{
+        char path[64];
+
+        for (int i = 0; i < thread_count; i++)
+                if (threads[i].id == id)
+                        return;
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", process, id);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (fd == -1 && (errno == ENOENT || errno == ESRCH))
+                return;
+        if (fd == -1 || thread_count == THREADS_MAX) {
+                fprintf(stderr, "simulated clock: cannot watch more than %d threads\n", thread_count);
+                abort();
+        }
+        threads[thread_count++] = (struct thread){process, id, fd, read_key(process, id)};
+}
+
+static void free_slots(uint64_t key)
+{
+        for (uint32_t i = 0; key && i < shared->slots_used; i++) {
+                if (shared->slot[i].thread != key)
+                        continue;
+                shared->slot[i].due = 0;
+                shared->slot[i].thread = 0;
+        }
+}
+
+static void remove_thread(struct thread *t)
+{
+        free_slots(t->key);
+        close(t->stat_fd);
+        *t = threads[--thread_count];
+        exit_count++;
+}
+
+/* Adds the threads of the process and of its descendants. A cgroup would not list those that are exiting. */
+static void add_process(pid_t process) /* NOLINT(misc-no-recursion) */
+{
+        char text[32];
+        struct dirent *entry;
+
+        snprintf(text, sizeof(text), "/proc/%d/task", process);
+        DIR *directory = opendir(text);
+        while (directory && (entry = readdir(directory))) {
+                pid_t id = atoi(entry->d_name);
+                FILE *children = id ? open_proc_file(process, id, "children") : NULL;
+
+                if (!children)
+                        continue;
+                if (process != getpid() || id != gettid())
+                        add_thread(process, id);
+                while (fscanf(children, "%31s", text) == 1)
+                        add_process(atoi(text));
+                fclose(children);
+        }
+        if (directory)
+                closedir(directory);
+}
+
+/* Examines the threads from this index on. A busy one moves to the front, where the next pass begins. */
+static bool are_asleep(int first)
+{
+        for (int i = first; i < thread_count;) {
+                char text[48];
+                ssize_t n = pread(threads[i].stat_fd, text, sizeof(text), 0);
+                const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : NULL;
+
+                if (!name_end) {
+                        remove_thread(&threads[i]);
+                } else if (name_end[2] == 'R' || name_end[2] == 'D') {
+                        struct thread busy = threads[i];
+                        memmove(threads + 1, threads, (size_t)i * sizeof(*threads));
+                        threads[0] = busy;
+                        return false;
+                } else {
+                        i++;
+                }
+        }
+        return true;
+}
+
+static long count_context_switches(void)
+{
+        struct rusage usage;
+
+        getrusage(RUSAGE_THREAD, &usage);
+        return usage.ru_nvcsw + usage.ru_nivcsw;
+}
+
+static long read_last_pid(void)
+{
+        char text[128] = "";
+
+        return pread(last_pid_fd, text, sizeof(text) - 1, 0) > 0 ? atol(strrchr(text, ' ')) : -1;
+}
+
+static bool is_quiet(void)
+{
+        for (;;) {
+                long switches = count_context_switches(), newest = read_last_pid();
+
+                if (!are_asleep(0))
+                        return false;
+                int known = thread_count;
+                if (newest != last_pid)
+                        add_process(getpid());
+                if (!are_asleep(known))
+                        return false;
+                if (switches == count_context_switches()) {
+                        last_pid = newest;
+                        return true;
+                }
+        }
+}
+
+/* Gives up the processor until a thread is about to sleep. Some sleep without saying so. */
+static void nap(long ns)
+{
+        shared->doorbell = 1;
+        syscall(SYS_futex, &shared->doorbell, FUTEX_WAIT, 1, &(struct timespec){.tv_nsec = ns}, NULL, 0);
+}
+
+/* The kernel delays the notification that a cgroup is empty if it has just sent another. Returns whether one
+ * might have been pending. */
+static bool await_cgroup_notification(void)
+{
+        static uint32_t seen;
+        uint32_t before = seen;
+
+        seen = exit_count + shared->cgroup_watches_begun;
+        if (seen == before || shared->cgroup_watches_begun == shared->cgroup_watches_ended)
+                return false;
+        nanosleep(&(struct timespec){.tv_nsec = CGROUP_NOTIFICATION_NS}, NULL);
+        return true;
+}
+
+/* --- The clock --- */
+
+static void set_time(int64_t ns)
+{
+        if (ns <= shared->now)
+                return;
+        shared->now = ns;
+        if (bpf_time)
+                *bpf_time = ns;
+}
+
+static bool is_before(const struct simclock_slot *a, const struct simclock_slot *b)
+{
+        return a->due != b->due     ? a->due < b->due
+               : a->rank != b->rank ? a->rank < b->rank
+                                    : (uint32_t)a->thread < (uint32_t)b->thread;
+}
+
+static struct simclock_slot *find_next_slot(void)
+{
+        struct simclock_slot *next = NULL;
+
+        for (struct simclock_slot *s = shared->slot; s < shared->slot + shared->slots_used; s++)
+                if (s->due && (!next || is_before(s, next)))
+                        next = s;
+        return next;
+}
+
+/* A stopped thread gets the signal when it continues. */
+static void wake(struct simclock_slot *slot)
+{
+        slot->due = 0;
+        for (const struct thread *t = threads; t < threads + thread_count; t++)
+                if (t->key == slot->thread && tgkill(t->process, t->id, SIMCLOCK_WAKE) == 0)
+                        return;
+        slot->thread = 0;
+}
+
+/* Runs the programs until all sleep and either `fd` is readable or the time `until` has come. Returns
+ * earlier, after a slice of real time: OUTCOME_STUCK means that they never all slept in that slice. */
+int simclock_run(int64_t until, int fd)
+{
+        int64_t slice_end = real_time(CLOCK_MONOTONIC) + SLICE_NS;
+        enum outcome outcome = OUTCOME_STUCK;
+        long nap_ns = NAP_MIN_NS;
+
+        while (real_time(CLOCK_MONOTONIC) < slice_end) {
+                if (!is_quiet()) {
+                        nap(nap_ns);
+                        nap_ns = nap_ns * 2 < NAP_MAX_NS ? nap_ns * 2 : NAP_MAX_NS;
+                        continue;
+                }
+                if (await_cgroup_notification())
+                        continue;
+                if (fd != -1 && poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 1)
+                        return OUTCOME_READABLE;
+                struct simclock_slot *next = find_next_slot();
+                if (!next || next->due > until) {
+                        set_time(until);
+                        return OUTCOME_REACHED;
+                }
+                set_time(next->due);
+                wake(next);
+                outcome = OUTCOME_RUNNING;
+                nap(nap_ns = NAP_MIN_NS);
+        }
+        return outcome;
+}
+
+/* Creates the map from which the lease filter reads the time. If this fails, haven cannot load the filter either. */
+static void create_bpf_map(void)
+{
+        struct bpf_map_info info = {0};
+        union bpf_attr a;
+
+        memset(&a, 0, sizeof(a));
+        a.map_type = BPF_MAP_TYPE_ARRAY;
+        a.key_size = sizeof(uint32_t);
+        a.value_size = sizeof(*bpf_time);
+        a.max_entries = 1;
+        a.map_flags = BPF_F_MMAPABLE;
+        bpf_map_fd = (int)syscall(SYS_bpf, BPF_MAP_CREATE, &a, sizeof(a));
+        memset(&a, 0, sizeof(a));
+        a.info.bpf_fd = (uint32_t)bpf_map_fd;
+        a.info.info_len = sizeof(info);
+        a.info.info = (uintptr_t)&info;
+        syscall(SYS_bpf, BPF_OBJ_GET_INFO_BY_FD, &a, sizeof(a));
+        void *map = mmap(NULL, sizeof(*bpf_time), PROT_READ | PROT_WRITE, MAP_SHARED, bpf_map_fd, 0);
+        bpf_time = map == MAP_FAILED ? NULL : map;
+        shared->bpf_map_id = info.id;
+}
+
+/* Creates the shared file. `softirq_thread` delivers the packets that are in flight on this processor, and may
+ * be 0. Returns 0 or an errno. */
+int simclock_open(const char *path, uint64_t seed, pid_t softirq_thread)
+{
+        int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+
+        if (fd == -1)
+                return errno;
+        shared = fchmod(fd, 0666) == -1 || ftruncate(fd, sizeof(*shared)) == -1
+                         ? MAP_FAILED
+                         : mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+        int error = errno;
+        close(fd);
+        if (shared == MAP_FAILED)
+                return error;
+        shared->seed = seed;
+        shared->wall_offset = real_time(CLOCK_REALTIME) / NS_PER_S * NS_PER_S - ORIGIN_NS;
+        create_bpf_map();
+        set_time(ORIGIN_NS);
+        last_pid_fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
+        last_pid = 0;
+        if (softirq_thread)
+                add_thread(softirq_thread, softirq_thread);
+        return last_pid_fd == -1 ? errno : 0;
+}
+
+void simclock_close(void)
+{
+        while (thread_count > 0)
+                remove_thread(threads);
+        if (bpf_time)
+                munmap((void *)bpf_time, sizeof(*bpf_time));
+        munmap(shared, sizeof(*shared));
+        close(bpf_map_fd);
+        close(last_pid_fd);
+}
+
+int64_t simclock_now(void)
+{
+        return shared->now;
+}
+
+/* Returns the ID of a watched thread, or 0 after the last one. */
+pid_t simclock_thread(int index)
+{
+        return index < thread_count ? threads[index].id : 0;
+}
