@@ -189,8 +189,7 @@ static void finish_shutdown(void *user)
  * have stopped, so this is the last step of a shutdown. */
 static void stop_replicas_and_exit(struct core *core)
 {
-        if (!engine_begin_shutdown(core->engine, finish_shutdown, core))
-                finish_shutdown(core);
+        engine_begin_shutdown(core->engine, finish_shutdown, core);
 }
 
 static void leave_cluster(struct core *core)

@@ -31,6 +31,9 @@ struct engine {
         /* A timer that sends the ENGINE_INELIGIBLE reports that were suppressed while `creating_groups` was
          * true. */
         struct loop_timer *deferred_report_timer;
+        /* Defers the teardown, because a shutdown usually begins inside the report of the last stop. */
+        struct loop_timer *shutdown_timer;
+        void (*on_shutdown_done)(void *user);
         /* When to update next the replicated notes that tell other nodes about resources started outside
          * haven. */
         instant stray_notes_refresh_at;
@@ -98,6 +101,18 @@ static void report_ineligible_resources(void *user)
                 }
 }
 
+static void tear_down_groups(void *user)
+{
+        struct engine *e = user;
+
+        for (size_t i = 0; i < e->group_count; i++)
+                resource_group_teardown(e->group[i]);
+        if (e->context.stopping_databases || e->context.final_stops)
+                e->context.on_shutdown_done = e->on_shutdown_done;
+        else
+                e->on_shutdown_done(e->context.shutdown_user);
+}
+
 int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
 {
         struct engine *e = calloc(1, sizeof(*e));
@@ -110,7 +125,8 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
         nonlocal_bind_reset_after_crash(&e->context);
         e->creating_groups = true;
         e->deferred_report_timer = loop_timer_new(setup->loop, report_ineligible_resources, e);
-        if (!e->deferred_report_timer)
+        e->shutdown_timer = loop_timer_new(setup->loop, tear_down_groups, e);
+        if (!e->deferred_report_timer || !e->shutdown_timer)
                 error = -ENOMEM;
         for (size_t i = 0; i < setup->config->group_count && !error; i++) {
                 error = resource_group_new(&e->context, &setup->config->group[i], e, &e->group[i]);
@@ -145,6 +161,7 @@ void engine_free(struct engine *e)
         bgp_daemons_free(&e->context);
         systemd_bus_free(e->context.bus);
         loop_timer_free(e->deferred_report_timer);
+        loop_timer_free(e->shutdown_timer);
         free(e);
 }
 
@@ -302,13 +319,11 @@ const struct replica_view *engine_get_replica_view(const struct engine *e, int g
         return NULL;
 }
 
-bool engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void *user)
+void engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void *user)
 {
-        for (size_t i = 0; i < e->group_count; i++)
-                resource_group_teardown(e->group[i]);
-        e->context.on_shutdown_done = on_ended;
+        e->on_shutdown_done = on_ended;
         e->context.shutdown_user = user;
-        return e->context.stopping_databases || e->context.final_stops;
+        loop_timer_set(e->shutdown_timer, SPAN_ZERO);
 }
 
 bool engine_is_stopping(const struct engine *e)

@@ -258,9 +258,9 @@ void engine_set_group_owner(struct engine *e, int group, int owner, struct engin
  * the group has none. */
 const struct replica_view *engine_get_replica_view(const struct engine *e, int group);
 /* Prepares for the shutdown of havend: undoes what the resources have set up in advance of a start, and
- * begins to shut down local database replicas. No group may be started afterward. Returns true if databases
- * or promotable agents are still stopping. In that case, `on_ended` is called once when they have stopped. */
-bool engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void *user);
+ * begins to shut down local database replicas. No group may be started afterward. `on_ended` is called once
+ * when all databases and promotable agents have stopped, but never before the function has returned. */
+void engine_begin_shutdown(struct engine *e, void (*on_ended)(void *user), void *user);
 /* Returns true if any resource is being stopped or migrated. Both operations end within the timeouts of the
  * resource. */
 bool engine_is_stopping(const struct engine *e);

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "resource/agent/agent.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -193,6 +194,7 @@ void resource_free(struct resource *r)
 {
         if (!r)
                 return;
+        assert(r->report_depth == 0);
         r->ops->destroy(r);
         loop_timer_free(r->timer);
         for (size_t i = 0; config_resource_string_list(&r->config, i); i++)
@@ -200,10 +202,16 @@ void resource_free(struct resource *r)
         free(r);
 }
 
-void resource_teardown_and_free(struct resource *r)
+void resource_teardown(struct resource *r)
 {
+        assert(r->report_depth == 0);
         if (r->ops->teardown)
                 r->ops->teardown(r);
+}
+
+void resource_teardown_and_free(struct resource *r)
+{
+        resource_teardown(r);
         resource_free(r);
 }
 
@@ -351,7 +359,9 @@ report_event(struct resource *r, enum resource_event event, const char *separato
         }
         text_format(message, sizeof(message), "%s %s%s%s", r->ops->name, r->config.name,
                     text[0] ? separator : "", text);
+        r->report_depth++;
         r->on_event(r->user, r, event, text, message);
+        r->report_depth--;
 }
 
 void resource_report(struct resource *r, enum resource_event event, const char *format, ...)

@@ -230,6 +230,7 @@ struct resource {
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;
+        unsigned report_depth; /* The number of calls of `on_event` in progress. */
         char text[RESOURCE_TEXT_SIZE];
 };
 
@@ -256,8 +257,8 @@ int resource_new(struct resource_context *world, const char *group, const struct
                  resource_event_fn *on_event, void *user, struct resource **ret_resource);
 /* Frees the resource object. A running resource keeps running. */
 void resource_free(struct resource *r);
-/* Frees a resource that is no longer needed. Unlike resource_free(), this first calls the `teardown`
- * operation, which undoes what the resource has set up in advance of a start. */
+/* Calls the `teardown` operation, which undoes what the resource has set up in advance of a start. */
+void resource_teardown(struct resource *r);
 void resource_teardown_and_free(struct resource *r);
 /* Returns true if a running resource can change from one definition to the other without being replaced. */
 bool resource_configs_compatible(const struct config_resource *a, const struct config_resource *b);
@@ -270,7 +271,9 @@ void resource_stop(struct resource *r);
 void resource_probe(struct resource *r, bool on_standby);
 
 /* Reports an event, with a printf-style message, to the resource's group, and updates the state of the
- * resource accordingly. The resource types call this function to deliver the results of their operations. */
+ * resource accordingly. The resource types call this function to deliver the results of their operations.
+ * The group can begin the next operation before the function returns, but never calls `teardown` or
+ * `destroy`. */
 void resource_report(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 /* Like resource_report(), for a text whose subject is the resource, such as "is down". In the group's

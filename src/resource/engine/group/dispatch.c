@@ -83,8 +83,10 @@ void resource_group_prepare_start(struct resource_group *g)
 void resource_group_teardown(struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->teardown)
-                        g->resource[i]->ops->teardown(g->resource[i]);
+                resource_teardown(g->resource[i]);
+        for (size_t i = 0; i < g->stop_queue_count; i++)
+                if (!g->stop_queue[i].will_restart)
+                        resource_teardown(g->stop_queue[i].resource);
 }
 
 bool group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r)

@@ -176,9 +176,13 @@ void group_schedule_poll(struct resource_group *g)
 
 static void group_on_step_timer(void *user)
 {
-        group_report_if_unresumable(user);
-        group_apply_queued_reload(user);
-        group_run_state_machine(user);
+        struct resource_group *g = user;
+
+        group_report_if_unresumable(g);
+        group_apply_queued_reload(g);
+        g->may_free_resources = true;
+        group_run_state_machine(g);
+        g->may_free_resources = false;
 }
 
 bool group_stop_resource(struct resource_group *g, struct resource *r)

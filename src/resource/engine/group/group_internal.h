@@ -145,6 +145,9 @@ struct resource_group {
         unsigned nonlocal_bind;
 
         bool stepping, step_again;
+        /* The steps were called from `step_timer`. Any other caller can be inside a driver, which continues
+         * to use its resource afterward. */
+        bool may_free_resources;
 };
 
 /* Defined in engine.c. The files of this directory implement some functions of engine.h themselves. */

@@ -175,6 +175,10 @@ bool group_step_stop_queue(struct resource_group *g, bool *ret_more)
                 *ret_more = group_stop_resource(g, last.resource);
                 return true;
         }
+        if (!last.will_restart && !g->may_free_resources) {
+                loop_timer_set_soon(g->step_timer);
+                return true;
+        }
         g->stop_queue_count--;
         g->stop_queue_blocked = false;
         if (!last.will_restart)

@@ -219,6 +219,10 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
 {
         struct resource_group *g = user;
 
+        /* Nothing would withdraw these conditions once a resource that a reload has removed is freed. */
+        if ((event == RESOURCE_EV_INELIGIBLE || event == RESOURCE_EV_PREFERENCE_LOWERED) &&
+            group_is_queued_for_stop(g, r) && resource_list_find(g->resource, g->count, r) == g->count)
+                return;
         if (group_on_independent_event(g, r, event, text, message)) {
                 group_run_state_machine(g);
                 return;

@@ -205,7 +205,8 @@ static void leaving_node_stops_the_server_cleanly(void **state)
         begin(&s);
         stage_until(&s, follows);
         left = false;
-        assert_true(engine_begin_shutdown(s.engine, on_left, NULL));
+        engine_begin_shutdown(s.engine, on_left, NULL);
+        assert_false(left);
         stage_until(&s, has_left);
         stage_done(&s);
 }
