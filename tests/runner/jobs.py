@@ -9,6 +9,8 @@ import signal
 import subprocess
 import time
 
+import sharing
+
 from .results import append, count_output
 
 WAITING = "waiting"  # has timeouts, and must get the processor when it needs it
@@ -33,12 +35,12 @@ class Job:
 
     def __post_init__(self):
         self.keys = self.keys or {self.name: None}
-        self.process = self.log = self.began = self.stopped = None
+        self.process = self.log = self.began = self.stopped = self.pressure = None
         self.is_idle = False
 
     def start(self, results_path, log_prefix):
         base = log_prefix + re.sub(r"[^\w.-]", "-", self.name.removesuffix(".py"))
-        self.log, self.began = base + ".log", time.monotonic()
+        self.log, self.began, self.pressure = base + ".log", time.monotonic(), sharing.Pressure()
         command = ["env", "--", *self.command]  # reports a missing program like any other failure
         if self.prefix:
             batch = {"prefix": self.prefix, "keys": self.keys, "results": results_path, "log": self.log}
@@ -92,5 +94,5 @@ class Job:
         elif self.prefix:
             result = {"failed": 1, "reason": "pytest exited with status %d without a result for this case" % status}
         for name in names:
-            append(results_path, name, None if self.prefix else self.keys[name], log=self.log,
+            append(results_path, name, None if self.prefix else self.keys[name], log=self.log, pressure=self.pressure.percent(),
                    seconds=round((time.monotonic() - self.began) / len(self.keys), 1), cpu=round(cpu / len(self.keys), 1), **result)

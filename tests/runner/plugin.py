@@ -6,6 +6,7 @@ import re
 import time
 
 import pytest
+import sharing
 
 from .results import append
 
@@ -41,7 +42,7 @@ class Batch:
     def __init__(self, prefix, keys, results, log):
         self.prefix, self.keys, self.results, self.log = prefix, keys, results, log
         self.reports, self.failures = [], 0
-        self.began, self.cpu = time.monotonic(), 0
+        self.began, self.cpu, self.pressure = time.monotonic(), 0, sharing.Pressure()
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items):
@@ -63,8 +64,9 @@ class Batch:
             skips = [report.longrepr[2].removeprefix("Skipped: ") for report in self.reports if report.skipped][:1]
             result = {"passed": int(not skips), "skips": skips, "log": self.log}
         name, ended, cpu = self.prefix + nodeid, time.monotonic(), sum(os.times()[:4])
-        append(self.results, name, self.keys[name], seconds=round(ended - self.began, 1), cpu=round(cpu - self.cpu, 1), **result)
-        self.reports, self.began, self.cpu = [], ended, cpu
+        append(self.results, name, self.keys[name], seconds=round(ended - self.began, 1), cpu=round(cpu - self.cpu, 1),
+               pressure=self.pressure.percent(), **result)
+        self.reports, self.began, self.cpu, self.pressure = [], ended, cpu, sharing.Pressure()
 
     def save_failure(self, reports):
         """pytest itself prints a failure only after the last case of the batch."""

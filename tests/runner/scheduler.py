@@ -5,6 +5,8 @@ import pathlib
 import re
 import time
 
+import sharing
+
 from .jobs import COMPUTING, TIMING, WAITING
 from .results import append
 
@@ -54,6 +56,8 @@ class Scheduler:
         self.began = self.reported = time.monotonic()
 
     def run(self, jobs):
+        """Takes one of the computer's places for all its jobs, whose number it adapts to the load."""
+        turn = sharing.Turn("tests/all")
         self.queue = list(jobs)
         try:
             while self.queue or self.running:
@@ -68,6 +72,7 @@ class Scheduler:
                     job.stop()
                 time.sleep(0.1)
             self.read_results()
+            turn.close()
 
     def print(self, text):
         print("%3d:%02d %s" % (*divmod(time.monotonic() - self.began, 60), text), flush=True)
@@ -85,7 +90,8 @@ class Scheduler:
                 continue
             self.ended.add(result["name"])
             if result["failed"]:
-                self.print("FAILED %(name)s\n           %(reason)s\n           %(log)s" % result)
+                self.print("FAILED %s, %s\n           %s\n           %s" % (
+                    result["name"], sharing.describe_pressure(result.get("pressure")), result["reason"], result["log"]))
             elif "/" not in result["name"]:
                 self.print("%-16s %s %4d s, processor %4d s" % (
                     result["name"], "skipped" if result["skips"] else "ok     ", result["seconds"], result["cpu"]))

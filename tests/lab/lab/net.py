@@ -16,7 +16,11 @@ the network; the other end, its switch port, is in the switch room. Network numb
 """
 import contextlib
 import itertools
+import os
+import sys
 import tempfile
+
+import sharing
 
 from . import sweep
 from .clock import now, sleep
@@ -54,6 +58,7 @@ class Lab:
     simulated = False
 
     def __init__(self, networks=("front", "back"), keep=False, prefixes=None, memory=False):
+        self.turn = sharing.Turn("a lab of " + os.environ.get("PYTEST_CURRENT_TEST", sys.argv[0]).removesuffix(" (setup)"))
         sweep.leftovers()
         self.networks = list(networks)
         self.prefixes = ["10.77.%d" % i for i in range(len(networks))] if prefixes is None else list(prefixes)
@@ -287,6 +292,7 @@ class Lab:
         sweep.netns_remove(self.room)
         if not self.keep:
             sweep.directory_remove(self.directory)
+        self.turn.close()
         self.sanitizer_reports.check()
 
     def __enter__(self):
