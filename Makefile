@@ -56,11 +56,11 @@ check: deps-check ## Run the unit tests and the simulator, without root and with
 test: deps-test ## Run linters, unit tests, simulator, sanitizers and a failover of each feature (as root)
 	tests/all
 
-test-full: deps-test-full ## Run all tests that have no result for the present source (as root)
-	tests/all --full
+test-full: deps-test-full ## Run all tests that have no result for the present source, or for COMMIT (as root)
+	tests/all --full $(if $(COMMIT),--commit $(COMMIT))
 
 test-status: ## List the cases of 'make test-full' that have failed or must still run
-	@tests/all --full --status
+	@tests/all --full --status $(if $(COMMIT),--commit $(COMMIT))
 
 test-platforms: deps-test-full ## Test the last commit on fresh Debian roots and other architectures (as root)
 	tests/all --platforms

@@ -8,6 +8,7 @@ import pytest
 
 TESTS = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TESTS))
+from runner import frozen  # noqa: E402
 from runner.jobs import TIMING, WAITING, Job  # noqa: E402
 from runner.keys import Keys  # noqa: E402
 from runner.plan import arrange  # noqa: E402
@@ -69,6 +70,39 @@ def test_failed_build_timeout_and_missing_program_are_failures():
 def test_timing_jobs_run_after_the_others():
     results = run(Job("timing", ["test", "-e", "built"], TIMING), Job("build", ["sh", "-c", "sleep 0.3; touch built"]))
     assert results.latest["timing"]["passed"]
+
+
+def test_result_records_the_processor_pressure():
+    pressure = run(Job("job", ["true"])).latest["job"]["pressure"]
+    assert pressure is None if not Path("/proc/pressure/cpu").exists() else 0 <= pressure <= 100
+
+
+def commit(name, text):
+    Path(name).parent.mkdir(parents=True, exist_ok=True)
+    Path(name).write_text(text)
+    frozen.git("add", name)
+    frozen.git("-c", "user.name=test", "-c", "user.email=test@localhost", "commit", "--message", name)
+    return frozen.resolve("HEAD")
+
+
+def test_checkout_of_a_commit_keeps_its_source_and_results_while_work_continues(monkeypatch):
+    frozen.git("init")
+    with pytest.raises(LookupError, match="has no option --commit"):
+        frozen.check_out(commit(".gitignore", "build"))
+    tested = commit("tests/runner/frozen.py", "old")
+    checkout = Path(frozen.check_out(tested))
+    (checkout / "build").mkdir()
+    append(checkout / "build/record", "lab/a.py::test", "key", passed=1, seconds=120)
+    (checkout / "tests/runner/frozen.py").write_text("edited by mistake")
+    commit("tests/runner/frozen.py", "new")
+    assert not frozen.is_checkout_of(tested) and frozen.check_out(frozen.resolve("HEAD~")) == str(checkout)
+    assert (checkout / "tests/runner/frozen.py").read_text() == "old"
+    monkeypatch.chdir(checkout)
+    assert frozen.is_checkout_of(tested)
+    times, count = frozen.report(tested, Results("build/record"), {"lab/a.py::test": "key", "lint": "key"}, True)
+    assert times.endswith(": lab 2") and count == tested[:8] + ": 1 of 2 cases passed"
+    with pytest.raises(LookupError, match="names no commit"):
+        frozen.resolve("--all")
 
 
 def test_only_listed_skips_are_accepted():

@@ -1,0 +1,46 @@
+"""Runs the tests of one commit in a checkout of its own, so that work on the tree does not outdate their results."""
+import collections
+import os
+import subprocess
+
+DIRECTORY = "build/commits"
+
+
+def git(*words):
+    done = subprocess.run(["git", *words], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise LookupError("git %s failed: %s" % (" ".join(words), done.stderr.strip()))
+    return done.stdout.strip()
+
+
+def resolve(revision):
+    try:
+        return git("rev-parse", "--verify", "--end-of-options", revision + "^{commit}")
+    except LookupError:
+        raise LookupError("'%s' names no commit" % revision) from None
+
+
+def is_checkout_of(commit):
+    return os.getcwd().endswith("/%s/%s" % (DIRECTORY, commit[:12]))
+
+
+def check_out(commit):
+    """Returns the directory. Its tracked files are restored, and its builds and results are kept."""
+    if not git("ls-tree", commit, "tests/runner/frozen.py"):
+        raise LookupError("the test runner of commit %s has no option --commit" % commit[:8])
+    path = os.path.abspath(os.path.join(DIRECTORY, commit[:12]))
+    git("init", "--quiet", path)
+    git("-C", path, "fetch", "--quiet", "--update-shallow", os.getcwd(), commit)
+    git("-C", path, "checkout", "--quiet", "--force", "--detach", commit)
+    git("-C", path, "clean", "--quiet", "--force", "-d")
+    return path
+
+
+def report(commit, results, selected, is_whole):
+    """The lines that say where the time went, and how many of the selected cases have passed."""
+    seconds = collections.Counter()
+    for name in selected.keys() & results.latest.keys():
+        seconds["/".join(name.partition("::")[0].split("/")[:-1][:2]) or "linters"] += results.latest[name].get("seconds", 0)
+    passed = sum(results.state(name, key) == "passed" for name, key in selected.items())
+    return ["minutes of the cases, which overlap: " + ", ".join("%s %.0f" % (part, sum_ / 60) for part, sum_ in seconds.most_common(12)),
+            "%s: %d of %d %s passed" % (commit[:8], passed, len(selected), "cases" if is_whole else "selected cases")]
