@@ -1,4 +1,5 @@
-"""A pair with a database and a mirror is upgraded from the previous release while its clients write."""
+"""A pair with a database and a mirror is upgraded from an earlier release while its clients write."""
+import filecmp
 import os
 
 import pytest
@@ -8,7 +9,6 @@ from explore.search import missing
 from explore.site import Site
 from explore.trial import Trial, Violation
 from lab import now
-from lab.haven import haven_program
 from lab.server import installed
 from lab.tools import run
 
@@ -24,24 +24,25 @@ def replaced_programs(machine):
     return found
 
 
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("engine, order", [("mariadb", ["beta", "alpha"]), ("postgresql", ["alpha", "beta"])],
                          ids=["mariadb-standby-first", "postgresql-active-first"])
-def test_no_request_fails(lab, engine, order):
+def test_no_request_fails(lab, engine, order, variable):
     s = {**{name: values[0] for name, values in scenario.SETTINGS.items()}, "timing": "profile = auto", "check": "default",
          "workloads": [engine, "mirror"]}
-    if "HAVEN_EARLIER_BUILD" not in os.environ:
-        pytest.skip("HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+    if variable not in os.environ:
+        pytest.skip(variable + " does not name the build of an earlier release")
     if missing(s):
         pytest.skip(missing(s))
-    site = Site(lab, s, os.environ["HAVEN_EARLIER_BUILD"])
-    trial, version = Trial(site), run(haven_program(), "--version")
+    site = Site(lab, s, os.environ[variable])
+    trial, core = Trial(site), "/usr/local/libexec/haven/haven-core"
     try:
         site.start()
         trial.calm_down()
         began = now()
         for name in order:
             node = site.nodes[name]
-            assert node.haven("--version").stdout != version
+            assert not filecmp.cmp(site.c.server[name].root + core, installed() + core, shallow=False)
             run("cp", "-a", "--remove-destination", installed() + "/.", site.c.server[name].root)
             node.sh("systemctl daemon-reload; haven restart")
             trial.changed_at = now()

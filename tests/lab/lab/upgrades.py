@@ -2,6 +2,8 @@
 import os
 import shutil
 
+import pytest
+
 from .haven import havend_program
 
 
@@ -19,6 +21,13 @@ def install(node, name, source=None, text=None):
 
 def release(name):
     return os.path.join(os.path.dirname(havend_program()), name)
+
+
+def earlier_havend(variable):
+    """havend of the earlier release whose build the variable names. Skips the test if the variable is not set."""
+    if variable not in os.environ:
+        pytest.skip(variable + " does not name the build of an earlier release")
+    return os.path.abspath(os.path.join(os.environ[variable], "bin", "havend"))
 
 
 def programs():

@@ -1,5 +1,4 @@
 """The nodes test a group as its clients would, and the group leaves a node that cannot serve them."""
-import os
 import socket
 import sys
 import threading
@@ -12,6 +11,7 @@ from lab.haven import CALM
 from lab.health import DETECTION, problems, wait_cause, wait_cleared, wait_healthy, wait_problem
 from lab.nodes import sh
 from lab.rtnl import enter_namespace
+from lab.upgrades import earlier_havend
 from standby_setups import NFT, VIP
 
 PORT = 7010
@@ -30,14 +30,14 @@ EXCLUDE_NODES = NFT % ("input", "ip saddr { 10.77.0.1, 10.77.0.2 } tcp dport %d 
 OPEN = "nft delete table inet f"
 
 
-def start(cluster, *lines, prepare="true", earlier=None, **settings):
+def start(cluster, *lines, prepare="true", programs=None, **settings):
     """Both nodes run the server, as in docs/haproxy.md."""
     c = cluster(service=None, groups=[group("web", "address %s/24 { }" % VIP, *lines)], **{"timing": CALM, **settings})
     for machine in c.machines():
         machine.run("sh", "-ec", prepare)
         machine.start("server", "sh", "-c", 'exec "$0" -c "$1" >/run/clients', sys.executable, SERVER)
-    if earlier:
-        c[earlier].program = os.path.join(os.path.abspath(os.environ["HAVEN_EARLIER_BUILD"]), "bin", "havend")
+    for name, program in (programs or {}).items():
+        c[name].program = program
     c.start()
     c.wait_group("web", "alpha")
     return c
@@ -111,10 +111,10 @@ def test_group_stays_while_clients_pass_a_firewall_that_excludes_the_nodes(lab, 
     assert c.owner("web") == "alpha" and not problems(c["alpha"].status(), "group-unreachable")
 
 
-@pytest.mark.skipif(not os.environ.get("HAVEN_EARLIER_BUILD"), reason="HAVEN_EARLIER_BUILD is not set")
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("earlier", ["alpha", "beta"])
-def test_nodes_of_two_releases_report_only_a_real_difference(cluster, earlier):
-    c = start(cluster, CHECK, prepare=EXCLUDE_NODES, earlier=earlier)
+def test_nodes_of_two_releases_report_only_a_real_difference(cluster, earlier, variable):
+    c = start(cluster, CHECK, prepare=EXCLUDE_NODES, programs={earlier: earlier_havend(variable)})
     sh(c, "beta", "ip route del default")
     wait_problem(c, "route-missing", node="beta")
     status = c["alpha"].status()

@@ -11,6 +11,7 @@ from lab.haven import STEADY, group_text, haven_program, run
 from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT, start_echo
 from lab.tools import tool
+from lab.upgrades import earlier_havend
 from lab.watched import CHECK, WEB, checks, leader, quiet_for
 from lab.witness import Witness
 
@@ -303,13 +304,12 @@ def test_restart_in_place_is_one_mail(lab, cluster, post):
     assert received() == ["down group-broken web", "up group-restarted web"]
 
 
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("old_node_leads", [True, False])
-def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_leads):
-    if "HAVEN_EARLIER_BUILD" not in os.environ:
-        pytest.skip("HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_leads, variable):
     program, received = recorder(lab, "program")
     c = cluster(service="process", timing=STEADY, extra=program)
-    c["beta"].program = os.path.join(os.path.abspath(os.environ["HAVEN_EARLIER_BUILD"]), "bin", "havend")
+    c["beta"].program = earlier_havend(variable)
     start(c)
     wanted, other = ("beta", "alpha") if old_node_leads else ("alpha", "beta")
     if leader(c) != wanted:

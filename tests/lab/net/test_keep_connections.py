@@ -16,6 +16,7 @@ from lab.haven import NAMES, haven_program
 from lab.health import wait_cleared, wait_problem
 from lab.rtnl import enter_namespace
 from lab.tools import run
+from lab.upgrades import earlier_havend
 
 PORT = 7010
 ADDRESSES = {4: ("10.77.0.111", 24), 6: ("fd77::111", 64)}
@@ -496,12 +497,13 @@ def test_large_number_of_connections_is_shown_as_a_lower_bound(lab, cluster):
     close(old + [listener])
 
 
-@pytest.mark.skipif(not os.environ.get("HAVEN_EARLIER_BUILD"), reason="HAVEN_EARLIER_BUILD is not set")
-def test_connections_are_kept_to_and_from_a_node_of_the_earlier_release(lab, cluster):
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
+def test_connections_are_kept_to_and_from_a_node_of_the_earlier_release(lab, cluster, variable):
+    earlier = earlier_havend(variable)
     s = Site(lab, cluster)
     beta = s.c["beta"]
     beta.stop()
-    beta.program = os.path.abspath(os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin", "havend"))
+    beta.program = earlier
     beta.start()
     first = s.connect()
     s.move("beta")

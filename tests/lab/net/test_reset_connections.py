@@ -459,10 +459,22 @@ def test_the_setting_turns_it_off(lab, cluster):
     assert served_by(connections) == {"alpha"}
 
 
-@pytest.mark.skipif(not os.environ.get("HAVEN_EARLIER_BUILD"), reason="HAVEN_EARLIER_BUILD is not set")
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.parametrize("earlier", ["alpha", "beta"])
+def test_lists_are_exchanged_with_the_previous_release(lab, cluster, earlier):
+    s = Site(lab, cluster, start=False)
+    s.c[earlier].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")
+    s.start()
+    connections = s.connect()
+    wait_known(s.c["beta"], connections)
+    s.fail_over(connections)
+    wait_released(connections)
+
+
+@pytest.mark.skipif("HAVEN_B7287E49_BUILD" not in os.environ, reason="HAVEN_B7287E49_BUILD does not name the build of that release")
 def test_an_earlier_release_gets_no_list_and_raises_no_problem(lab, cluster):
     s = Site(lab, cluster, nodes=3, start=False)
-    s.c["gamma"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin/havend")
+    s.c["gamma"].program = os.path.join(os.environ["HAVEN_B7287E49_BUILD"], "bin/havend")
     add_rule(s.c.machine("gamma"), "input", LISTS + "counter")
     s.start()
     connections = s.connect()

@@ -309,7 +309,7 @@ def test_printed_remedy_promotes_a_redis_replica_that_misses_the_last_write(star
 
 
 @needs_redis
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD", "HAVEN_4F085434_BUILD"])
 def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start, variable):
     if variable not in os.environ:
         pytest.skip(variable + " does not name the build of an earlier release")

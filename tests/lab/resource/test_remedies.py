@@ -12,6 +12,7 @@ from lab import wait_for
 from lab.health import problems, wait_healthy, wait_problem
 from lab.nodes import sh
 from lab.remedies import PATIENCE, printed, run_on
+from lab.upgrades import earlier_havend
 from mirror_site import WWW, Site
 
 pytestmark = pytest.mark.memory
@@ -52,7 +53,7 @@ esac
 class Shop:
     """A database, a web application, an address and a check, running on alpha."""
 
-    def __init__(self, request, lab, engine, earlier=None):
+    def __init__(self, request, lab, engine, programs=None):
         if databases_haven.missing(engine):
             pytest.skip(databases_haven.missing(engine))
         self.directory = Path(lab.directory)
@@ -62,8 +63,8 @@ class Shop:
         c.reconfigure(c.text.replace("    address ", """    process app { command = "/usr/bin/python3 %s/shop.py %s" }
     check http { url = "http://127.0.0.1:8080/" }
     address """ % (lab.directory, lab.directory)))
-        if earlier:
-            c[earlier].program = os.path.abspath(os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "bin", "havend"))
+        for name, program in (programs or {}).items():
+            c[name].program = program
         c.start(timeout=120)
         c.wait_group(GROUP, "alpha", timeout=120)
         self.wait_in_sync()
@@ -144,10 +145,10 @@ def test_a_database_stays_writable_while_its_service_starts_nowhere(request, lab
     shop.check_no_database_failure()
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("earlier", ["alpha", "beta"])
-def test_a_service_that_starts_nowhere_recovers_beside_an_earlier_release(request, lab, earlier):
-    shop = Shop(request, lab, "postgresql", earlier)
+def test_a_service_that_starts_nowhere_recovers_beside_an_earlier_release(request, lab, earlier, variable):
+    shop = Shop(request, lab, "postgresql", {earlier: earlier_havend(variable)})
     writer = shop.writer(shop.c.address)
     (shop.directory / "broken").touch()
     shop.get("alpha", "/exit")

@@ -10,6 +10,7 @@ import pytest
 from apply_site import CONFIG, ETC, KEY, Site
 from lab import tool, wait_for
 from lab.health import wait_problem
+from lab.upgrades import earlier_havend
 from lab.witness import Witness
 
 PIPE_SIZE = 16 * os.sysconf("SC_PAGE_SIZE")
@@ -285,13 +286,13 @@ def test_a_change_that_repairs_the_other_node_may_move_the_group_there(site):
     assert c.owner("web") == "beta"
 
 
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("earlier", [["beta"], ["alpha"], ["alpha", "beta"]], ids="+".join)
-def test_a_change_is_applied_beside_the_previous_release(site, earlier):
+def test_a_change_is_applied_beside_the_previous_release(site, earlier, variable):
     """The command on alpha is always of this release."""
     c = site()
     for name in earlier:
-        c[name].program = os.path.join(os.path.abspath(os.environ["HAVEN_EARLIER_BUILD"]), "bin/havend")
+        c[name].program = earlier_havend(variable)
     c.start()
     c.run("alpha", "standby", "--wait", "beta")
     on_beta = c.text.replace("{alpha, beta}", "{beta}")

@@ -17,7 +17,7 @@ from slow_recovery import HOLD, SLOW_RECOVERY, assert_survives
 
 pytestmark = pytest.mark.memory
 every_engine = pytest.mark.parametrize("engine", list(PACKAGES))
-EARLIER = os.environ.get("HAVEN_EARLIER_BUILD")
+EARLIER = os.environ.get("HAVEN_B7287E49_BUILD")  # That release starts the servers outside their units.
 
 
 @contextlib.contextmanager
@@ -270,7 +270,7 @@ def test_mariadb_has_the_settings_of_its_unit_and_follows_its_package(lab, serve
 
 
 @every_engine
-@pytest.mark.skipif(not EARLIER, reason="HAVEN_EARLIER_BUILD is not set")
+@pytest.mark.skipif(not EARLIER, reason="HAVEN_B7287E49_BUILD does not name the build of that release")
 def test_server_of_an_earlier_release_moves_into_its_unit(lab, servers, engine):
     s = Site(lab, servers, engine, product=os.path.abspath(EARLIER))
     running, files = [s.servers(name) for name in s.c.nodes], s.data_files()

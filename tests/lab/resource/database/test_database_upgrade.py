@@ -7,7 +7,8 @@ import pytest
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
 from lab.upgrades import install, programs, release, restart
 
-RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_4F085434_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}  # where each build has its programs
+# Where each build has its programs.
+RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_B7287E49_BUILD": "bin", "HAVEN_4F085434_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}
 pytestmark = pytest.mark.memory
 
 

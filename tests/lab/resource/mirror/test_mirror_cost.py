@@ -199,7 +199,7 @@ def test_a_new_file_passes_a_touch(cluster):
     assert order.st_ctime_ns < film.st_ctime_ns
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD", "HAVEN_4F085434_BUILD"])
 def test_commits_and_overwrites_beside_the_previous_release(cluster, variable):
     if variable not in os.environ:
         pytest.skip(variable + " does not name the build of an earlier release")

@@ -57,7 +57,7 @@ def test_large_files_during_a_rolling_upgrade(cluster):
         overwrite_parts(s, primary, primary)
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_4F085434_BUILD"])
+@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD", "HAVEN_4F085434_BUILD"])
 def test_uploads_and_switchovers_beside_the_previous_release(cluster, variable):
     if variable not in os.environ:
         pytest.skip(variable + " does not name the build of an earlier release")
