@@ -1,6 +1,9 @@
 # The tests of the suite `costly` take minutes with sanitizers, so `make test` runs them without. These are their programs.
 costly_programs = []
 
+# Other directories use its reader of recorded samples.
+subdir('formats')
+
 # The directories mirror those of src/.
 subdir('base')
 subdir('base/child')

@@ -15,7 +15,7 @@ endforeach
 test('resource-notes-format',
      executable('test-resource-notes-format', 'notes_format_test.c', include_directories: inc,
                 c_args: ['-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden')],
-                link_with: resource_stage, dependencies: [resource, base, cmocka]))
+                link_with: resource_stage, dependencies: [resource, recording]))
 
 # The two tables that are compiled here take precedence over those in the libraries.
 test('resource-new-type',

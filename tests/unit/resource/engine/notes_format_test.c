@@ -4,6 +4,7 @@
 #include "resource/types/ocf/promotable_internal.h"
 
 #include "base/file.h"
+#include "recording.h"
 #include "stage.h"
 
 #include <string.h>
@@ -117,19 +118,40 @@ static int end(void **state)
         return stage_clear(state);
 }
 
-/* Runs the next query, to which the server answers with `offset`. */
-static void answer_query(const char *offset)
+/* Runs the next query, for which haven-agent prints `output`. */
+static void run_query(const char *output)
 {
-        char path[sizeof(s.directory) + 16], script[128];
+        char path[sizeof(s.directory) + 16], script[256];
 
         text_format(path, sizeof(path), "%s/haven-agent", s.directory);
-        text_format(script, sizeof(script), "#!/bin/sh\necho 1 0 " HISTORY " %s\n", offset);
+        text_format(script, sizeof(script), "#!/bin/sh\nprintf %%s '%s'\n", output);
         assert_int_equal(file_replace(path, script, strlen(script), 0755), 0);
         p->replication.query_ended = INSTANT_LONG_AGO;
         ocf_replication_step(p);
         assert_non_null(p->replication.query);
         while (p->replication.query)
                 uv_run(&s.loop, UV_RUN_ONCE);
+}
+
+static void answer_query(const char *offset)
+{
+        char output[128];
+
+        text_format(output, sizeof(output), "1 0 " HISTORY " %s\n", offset);
+        run_query(output);
+}
+
+static void test_answers_of_haven_agent_are_read(void **state)
+{
+        begin(BETA, ROLE_UNPROMOTED);
+        const struct replication_state *r = &p->replication;
+
+        run_query(recording_get("4301bd2a/agent-replication.txt", "copied").text);
+        assert_true(r->has_copy && !r->empty && !r->replicating && r->position.offset == 93);
+        assert_string_equal(r->position.history, "3aac5e973e87455016d6e2659a26ea2da9e12ab7");
+        assert_string_equal(r->error, "the link to 127.0.0.1 is down");
+        run_query(recording_get("4301bd2a/agent-replication.txt", "empty").text);
+        assert_true(!r->has_copy && r->empty && r->position.offset == 0);
 }
 
 static void test_source_publishes_its_standing_and_positions(void **state)
@@ -215,6 +237,7 @@ static void test_holder_of_a_cloud_address_is_read_and_written(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test_teardown(test_answers_of_haven_agent_are_read, end),
                 cmocka_unit_test_teardown(test_source_publishes_its_standing_and_positions, end),
                 cmocka_unit_test_teardown(test_target_reads_the_positions_and_confirms_them, end),
                 cmocka_unit_test_teardown(test_holder_of_a_cloud_address_is_read_and_written, end),

@@ -1,0 +1,116 @@
+"""The present programs read the recorded samples that only a running program can interpret (tests/formats/README.md)."""
+import fcntl
+import json
+import os
+import pathlib
+import socket
+import struct
+import sys
+
+import ciphers
+import recordings
+import scenes
+from lab import now, wait_for
+from lab.alerts import HOOK
+from lab.haven import NO_DEATH
+from lab.tools import built
+from lab.watched import checks, wait_text
+
+
+def test_cluster_resumes_from_its_state_directories(lab, cluster):
+    c, witness, _ = scenes.monitored_pair(lab, cluster)
+    for name, data in recordings.load("4301bd2a/state.txt"):
+        machine, _, file = name.partition("/")
+        path = pathlib.Path(witness.state_dir if machine == "witness" else c[machine].state_dir, file)
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(data)
+    witness.start()
+    served, = witness.status()["clusters"]
+    assert (served["state"], served["term"], served["document"]) == ("voter", 2, "2.1.4"), served
+
+    for node in c.nodes.values():
+        node.start()
+    status = c.wait_group("web", "beta", timeout=120)
+    page, web = status["groups"]
+    assert status["term"] > 2 and web["placement"] == "manual" and web["drill"]["outage_us"] == 110800
+    assert "in maintenance (new kernel, by root)" in page["text"]
+    report = checks(c, "alpha")
+    assert [(mark["about"], mark["who"], mark["text"]) for mark in report["marks"]] == [("night:mail", "root", "moving the rack")]
+    wait_text(c, "beta", "night:backup@" + scenes.SERVER, "exit status 1, tape is full")
+
+
+def assert_included(recorded, actual, name=""):
+    """A later release may add members."""
+    if isinstance(recorded, dict):
+        assert recorded.keys() <= actual.keys(), name
+        for key in recorded.keys() - {"disk", "saved"}:  # how this release prints its configuration, and a path of the lab
+            assert_included(recorded[key], actual[key], key)
+    else:
+        assert recorded == actual, name
+
+
+def test_administration_requests_get_their_responses(cluster):
+    c = scenes.administered_pair(cluster)
+    c.haven("standby", "--wait", "beta")
+    beta = c.machine("beta")
+    for sample in ("4301bd2a/admin-copy.txt", "4301bd2a/admin-apply.txt"):
+        with socket.socket(socket.AF_UNIX) as control:
+            control.connect(c["beta"].socket)
+            control.sendall(b'{"command": "admin", "operation": "listen"}\n')
+            assert json.loads(control.recv(4096))["ok"]
+        wait_for(lambda: ":695 " in beta.run("ss", "-Hltn").stdout, 30, "beta listens")
+        with scenes.connect(c.machine("alpha"), "10.77.0.2", 695) as connection:
+            client = ciphers.AdminClient(connection, ciphers.admin_secret(ciphers.read_key(c.key_path)))
+            messages = [data for _, data in recordings.load(sample)]
+            for request, response in zip(messages[::2], messages[1::2]):
+                assert_included(json.loads(response), client.ask(request))
+            connection.shutdown(socket.SHUT_RDWR)
+    listing = beta.run("sh", "-ec", "cd /mnt/app; stat -c '%N %a' *; cat link $0/replaced/*/mnt/app/stray", c["beta"].state_dir)
+    assert listing.stdout == "'conf.d' 755\n'link' -> 'main.conf' 777\n'main.conf' 640\nworkers 4\nstray\n"
+    assert "failback = auto" in beta.run("cat", "/mnt/haven.conf").stdout
+
+
+def test_locks_of_a_suspended_run_delay_a_move_for_its_grace_period(cluster):
+    """The locks end the wait after 3 s. Without that of the grace period, the move would wait as long as the other is held."""
+    c = cluster(timing=NO_DEATH)
+    c.start()
+    with open(c["alpha"].run_dir + "/runs", "rb") as runs:
+        for _, lock in recordings.load("4301bd2a/run-locks.txt"):
+            first, last = map(int, lock.split()[1:])
+            fcntl.fcntl(runs, fcntl.F_OFD_SETLK, struct.pack("hhqqi4x", fcntl.F_RDLCK, os.SEEK_SET, first, last - first + 1, 0))
+        ordered = now()
+        c.haven("move", "web", "beta", "--no-wait")
+        c.wait_group("web", "beta")
+        assert c.watcher.tenures("beta", c.address)[-1][0] >= ordered + 3
+
+
+def test_alert_helper_calls_a_webhook(lab):
+    server = lab.add_client("server")
+    hook = server.start("hook", sys.executable, "-c", HOOK.replace("print(", 'print(self.headers["X-Team"], '), scenes.SERVER)
+    wait_for(lambda: ":8000" in server.run("ss", "-Hltn").stdout, 30, "the server listens")
+    (_, message), = recordings.load("4301bd2a/alert-helper.txt")
+    lab.add_node("alpha").run(built("haven-alert"), input=message.decode())
+    assert hook.output().splitlines()[0] == 'ops {"title": "[lab] test of alert chat from alpha"}'
+
+
+def test_inspection_of_a_standby(servers):
+    """The standby is as it was recorded, and then loses what the description of its peer names."""
+    c = scenes.application_pair(servers)
+    c.server["beta"].wait_up()
+    beta = c["beta"]
+    beta.sh("systemctl daemon-reload\n" + c.prepare)
+    request, reply = (data.decode() for _, data in recordings.load("4301bd2a/inspection.txt"))
+
+    def inspect():
+        return json.loads(beta.machine.run("sh", "-c", "/usr/local/libexec/haven/haven-inspect 3>&1", input=request).stdout)
+
+    assert_included({key: json.loads(reply)[key] for key in ("peers", "traffic")}, inspect())
+    assert inspect()["description"]["same"] == json.loads(reply)["description"]["same"]
+    before = {(finding["code"], finding["object"]) for finding in inspect()["findings"]}
+    beta.sh("sed -i '/^Package: plugin$/{n;s/installed/config-files/}' /var/lib/dpkg/status; echo 'workers 8' >/etc/app/app.conf\n"
+            "ip route del default")
+    beta.machine.start("other", "/usr/bin/python3", "-m", "http.server", "80")
+    wait_for(lambda: ":80 " in beta.sh("ss -Hltn").stdout, 30, "the port is taken")
+    assert {(finding["code"], finding["object"]) for finding in inspect()["findings"]} - before == {
+        ("package-missing", "package plugin"), ("same-path-differs", "path /etc/app"), ("route-missing", "route default"),
+        ("port-in-use", "service app")}

@@ -1,0 +1,144 @@
+/* The recorded messages and files of haven-data, and the stream of a full copy of MariaDB. */
+#include "recording.h"
+
+#include "base/cleanup.h"
+#include "base/parse.h"
+#include "base/text.h"
+#include "database/mariadb/clone/encrypted_stream.h"
+#include "database/operation_protocol.h"
+#include "database/persistent_state.h"
+
+#include <string.h>
+#include <unistd.h>
+
+#define MESSAGES "4301bd2a/database-helper.txt"
+#define FILES    "4301bd2a/database-state.txt"
+#define STREAM   "4301bd2a/mariadb-stream.txt"
+
+enum { ALPHA, BETA };
+
+static struct data_decoded_message m;
+static char text[DATA_MESSAGE_SIZE_MAX];
+
+/* Decodes a message into `m`, and verifies that nothing of it was lost. */
+static void decode(const char *sample, const char *label, enum data_message_type type)
+{
+        struct recording r = recording_get(sample, label);
+        const struct data_settings *s = &m.settings;
+
+        assert_int_equal(data_message_decode(s, r.text, r.size, &m), type);
+        size_t n = type == DATA_MESSAGE_SETTINGS ? data_settings_encode(s, text, sizeof(text))
+                   : type == DATA_MESSAGE_DESIRED_STATE
+                           ? data_desired_state_encode(s, &m.desired, text, sizeof(text))
+                   : type == DATA_MESSAGE_OBSERVED_STATE
+                           ? data_observed_state_encode(s, &m.observed, text, sizeof(text))
+                           : data_event_encode(m.event, text, sizeof(text));
+        assert_json_as_recorded(r, text, n);
+}
+
+static void test_messages(void **state)
+{
+        const struct epoch epoch = {1, 192};
+
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        assert_string_equal(m.settings.data, "/var/lib/postgresql/15/main");
+        assert_string_equal(m.settings.node[BETA].address, "10.77.0.2");
+        assert_true(m.settings.self == ALPHA && m.settings.virtual_ips.count == 1 &&
+                    m.settings.sources.count == 4);
+
+        decode(MESSAGES, "desired", DATA_MESSAGE_DESIRED_STATE);
+        assert_true(m.desired.goal == DATA_GOAL_PRIMARY && epoch_equal(m.desired.epoch, epoch));
+        assert_true(m.desired.wait == 1 << BETA && m.desired.set == 3 && m.desired.serial == 2);
+        assert_true(m.desired.committed && m.desired.stale && !m.desired.mark && !m.desired.superseded);
+
+        decode(MESSAGES, "observed", DATA_MESSAGE_OBSERVED_STATE);
+        assert_true(m.observed.role == DATA_ROLE_PRIMARY && m.observed.data == DATA_REPLICA_VERIFIED);
+        assert_true(m.observed.position == 50540472 && m.observed.waits == 1 << BETA &&
+                    m.observed.complete == 0);
+        assert_true(m.observed.replica[BETA].stream == DATA_STREAM_STREAMING && !m.observed.left_on_request);
+
+        decode(MESSAGES, "left", DATA_MESSAGE_OBSERVED_STATE);
+        assert_true(m.observed.role == DATA_ROLE_DOWN && epoch_equal(m.observed.left, epoch));
+        assert_true(m.observed.left_on_request);
+
+        decode(MESSAGES, "event", DATA_MESSAGE_EVENT);
+        assert_true(text_starts_with(m.event, "stopping the server, because systemd"));
+}
+
+static void test_operation(void **state)
+{
+        struct recording r = recording_get(MESSAGES, "call");
+        struct data_operation_request call;
+        struct data_operation_report report;
+
+        assert_true(data_request_decode(r.text, r.size, &call));
+        assert_true(call.id == 2576790148 && call.operation == DATA_OP_CHECK_RESTART &&
+                    call.expires == 1192400);
+        assert_json_as_recorded(r, text, data_request_encode(&call, text, sizeof(text)));
+
+        r = recording_get(MESSAGES, "report");
+        assert_true(data_report_decode(r.text, r.size, &report));
+        assert_true(report.call == call.id && report.state == DATA_OP_STATE_DONE && report.ready &&
+                    report.pid == 273);
+        assert_json_as_recorded(r, text, data_report_encode(&report, text, sizeof(text)));
+}
+
+static void test_superseded(void **state)
+{
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        decode("4301bd2a/database-superseded.txt", "desired", DATA_MESSAGE_DESIRED_STATE);
+        assert_true(m.desired.goal == DATA_GOAL_REPLICA && m.desired.owner == ALPHA &&
+                    m.desired.set == 1 << ALPHA);
+        assert_true(m.desired.superseded);
+}
+
+static void test_state_and_marker(void **state)
+{
+        struct data_settings *s = &m.settings;
+        struct data_persistent_state saved;
+
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        text_copy(s->memory, sizeof(s->memory), recording_save(recording_get(FILES, "memory"), "memory"));
+        assert_int_equal(data_state_load(s, &saved), 0);
+        assert_true(epoch_equal(saved.epoch, (struct epoch){1, 192}) && epoch_equal(saved.led, saved.epoch));
+        assert_true(saved.serial == 2 && !saved.unproven && !saved.seen_out && !saved.left &&
+                    !saved.restored);
+        assert_string_equal(saved.mount, "/var");
+        assert_true(text_starts_with(saved.note, "position=50450040 replacing=0"));
+
+        recording_save(recording_get(FILES, "haven.mark"), DATA_MARKER_FILE);
+        text_copy(s->data, sizeof(s->data), recording_directory());
+        saved.mount[0] = '\0';
+        assert_int_equal(data_marker_validate(s, &saved), DATA_REPLICA_VERIFIED);
+        saved.serial++;
+        assert_int_equal(data_marker_validate(s, &saved), DATA_REPLICA_STALE);
+}
+
+static void test_mariadb_stream(void **state)
+{
+        auto_close int fd = recording_open_socket(recording_get(STREAM, "sender"));
+        static uint8_t bytes[STREAM_CHUNK_SIZE];
+        struct maria_stream s;
+        bool is_last;
+        size_t n;
+
+        assert_true(sodium_init() >= 0);
+        assert_true(
+                maria_stream_init_receiver(&s, fd, "secret", recording_get(STREAM, "receiver").bytes, bytes));
+        assert_memory_equal(bytes, "\0\x20\0\0\0\0\0\0", STREAM_FIRST_MESSAGE_SIZE);
+        assert_true(maria_stream_receive(&s, bytes, &n, &is_last) && n == 11 && !is_last);
+        assert_memory_equal(bytes, "the backup\n", n);
+        assert_true(maria_stream_receive(&s, bytes, &n, &is_last) && n == 0 && is_last);
+        assert_int_equal(read(fd, bytes, 1), 0);
+}
+
+int main(void)
+{
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_messages),       cmocka_unit_test(test_operation),
+                cmocka_unit_test(test_superseded),     cmocka_unit_test(test_state_and_marker),
+                cmocka_unit_test(test_mariadb_stream),
+        };
+
+        return cmocka_run_group_tests(tests, NULL, NULL);
+}
