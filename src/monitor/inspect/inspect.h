@@ -23,11 +23,16 @@
  * starts before it. {object, files} stands for the unknown programs that read the paths of `same`.
  *
  * The reply, on descriptor 3, is {description, findings, answering, answers, traffic, peers, cpu_us}. `peers` has
- * the members `clients` and `admitted` of each other node's description. */
+ * the members `clients` and `admitted` of each other node's description.
+ *
+ * A request with the member `names`, a list of paths, only compares the names of their files, which is quick
+ * (daemon/core/problems/missing_files.h). It also has `self`, `asked` for the reply, and the latest `reports` by
+ * node. The reply is this node's new report. */
 #pragma once
 
 #include "base/json.h"
 #include "base/net/ip.h"
+#include "monitor/inspect/file_tree.h"
 #include "net/address/mac.h"
 #include "net/probe/probe.h"
 
@@ -132,8 +137,12 @@ void inspect_same_paths(struct inspection *in);
 
 /* same.c. Returns whether the group's setting `same` covers the path. */
 bool inspect_is_same_path(const json_t *group, const char *path);
+/* same.c. Returns the result of file_tree_inspect() without backup files. */
+json_t *inspect_read_same_path(const char *root, bool names_only, char why[static FILE_TREE_ERROR_SIZE]);
 /* files.c. Returns whether the file is named like a backup by an editor, a package or an administrator. */
 bool inspect_is_backup(const char *path);
+/* names.c. Returns the reply to a request with `names`. */
+json_t *inspect_names(const json_t *request);
 /* paths.c. Returns whether an administrator installs the files at this path, as opposed to a running program. */
 bool inspect_is_installed(const char *path);
 /* ports.c. Returns whether a service or process of a group listens on the port. */

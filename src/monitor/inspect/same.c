@@ -1,17 +1,17 @@
-/* Compares the paths of the setting `same` with those on another node. Only one digest of each path is sent. */
+/* Compares the paths of the setting `same` with those on another node. Only digests of whole paths are sent. */
 #include "monitor/inspect/inspect.h"
 
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
-#include "monitor/inspect/file_tree.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-static const json_t *find_published_digests(const struct inspection *in, const char *node)
+static const json_t *find_published_digests(const struct inspection *in, const char *node, const char *part)
 {
-        return json_object_get(json_object_get(json_object_get(in->peers, node), "description"), "same");
+        return json_object_get(json_object_get(json_object_get(in->peers, node), "description"), part);
 }
 
 /* Returns the node that the others compare themselves with: the owner, or else the first online node. */
@@ -22,17 +22,17 @@ static const char *find_reference_node(const struct inspection *in, const json_t
 
         for (size_t i = 0; !name[0] && i < json_array_size(nodes); i++) {
                 const char *node = json_string_value(json_array_get(nodes, i));
-                if (strcmp(node, in->self) == 0 || find_published_digests(in, node))
+                if (strcmp(node, in->self) == 0 || find_published_digests(in, node, "same"))
                         name = node;
         }
         return name;
 }
 
 /* files.c compares the backups that a program includes, and `haven copy` lists all. */
-static json_t *remove_backups(json_t *tree, const char *root)
+json_t *inspect_read_same_path(const char *root, bool names_only, char why[static FILE_TREE_ERROR_SIZE])
 {
+        json_t *tree = file_tree_inspect(root, names_only, why), *entry;
         const char *path;
-        json_t *entry;
         void *next;
 
         json_object_foreach_safe(tree, next, path, entry)
@@ -55,42 +55,58 @@ static void check_cron(struct inspection *in, const char *unit)
                                "'same' lists cron jobs, but %s is %s on %s", unit, state, in->self);
 }
 
-static void inspect_path(struct inspection *in, const json_t *group, const char *path, json_t *own)
+/* Adds the digest of `value` to the member `part` of the description. Returns whether the node's is another. */
+static bool publish_and_compare(struct inspection *in, const char *node, const char *part, const char *path,
+                                const json_t *value)
 {
-        char why[FILE_TREE_ERROR_SIZE], digest[DIGEST_TEXT_SIZE];
+        const json_t *other = find_published_digests(in, node, part);
+        auto_free char *text = json_dumps(value, JSON_COMPACT);
+        char digest[DIGEST_TEXT_SIZE];
+
+        if (!text)
+                abort();
+        if (!json_object_get(in->description, part))
+                json_object_set_new(in->description, part,
+                                    json_pack("{s:s}", "key", inspect_digest(in, "", 0, digest)));
+        json_object_set_new(json_object_get(in->description, part), path,
+                            json_string(inspect_digest(in, text, strlen(text), digest)));
+        return inspect_has_same_secret(in, other) && json_object_get(other, path) &&
+               !json_has_string(other, path, digest);
+}
+
+static void inspect_path(struct inspection *in, const json_t *group, const char *path)
+{
+        char why[FILE_TREE_ERROR_SIZE];
         const char *node = find_reference_node(in, group), *object = PATH_FORMAT("path %s", path);
-        const json_t *other = find_published_digests(in, node);
         const struct program of_group = {.group = group};
-        json_auto_t *tree = remove_backups(file_tree_read(path, why), path);
-        auto_free char *text = tree ? json_dumps(tree, JSON_COMPACT) : NULL;
+        json_auto_t *tree = inspect_read_same_path(path, false, why);
 
         if ((text_starts_with(path, "/etc/cron") || path_is_within(path, "/var/spool/cron")) &&
             !json_get_bool(in->request, "runs_cron"))
                 check_cron(in,
                            unit_state("cron.service", "UnitFileState")[0] ? "cron.service" : "crond.service");
-        if (!text) {
-                inspect_report(in, "same-path-differs", &of_group, object, "cannot compare %s",
-                               tree ? path : why);
+        if (!tree) {
+                inspect_report(in, "same-path-differs", &of_group, object, "cannot compare %s", why);
                 return;
         }
-        json_object_set_new(own, path, json_string(inspect_digest(in, text, strlen(text), digest)));
-        if (inspect_has_same_secret(in, other) && json_object_get(other, path) &&
-            !json_has_string(other, path, digest))
-                inspect_report(in, "same-path-differs", &of_group, object, "%s differs between %s and %s",
-                               path, in->self, node);
+        /* Labels depend on each node's policy, and on the user who has created the file. Capabilities have their
+         * own digest, because that of the tree must equal an earlier release's. */
+        json_decref(file_tree_take_member(tree, "labels"));
+        json_auto_t *capabilities = file_tree_take_member(tree, "capability");
+        bool files_differ = publish_and_compare(in, node, "same", path, tree);
+        if (publish_and_compare(in, node, "capabilities", path, capabilities) || files_differ)
+                inspect_report(in, "same-path-differs", &of_group, object, "%s differs between %s and %s%s",
+                               path, in->self, node, files_differ ? "" : " in its file capabilities");
 }
 
 void inspect_same_paths(struct inspection *in)
 {
         const json_t *groups = json_object_get(in->request, "same");
-        char key[DIGEST_TEXT_SIZE];
-        json_auto_t *own = json_pack("{s:s}", "key", inspect_digest(in, "", 0, key));
 
         for (size_t g = 0; g < json_array_size(groups); g++) {
                 const json_t *group = json_array_get(groups, g), *paths = json_object_get(group, "same");
                 for (size_t i = 0; i < json_array_size(paths); i++)
-                        inspect_path(in, group, json_string_value(json_array_get(paths, i)), own);
-                json_object_set(in->description, "same", own);
+                        inspect_path(in, group, json_string_value(json_array_get(paths, i)));
         }
 }
 

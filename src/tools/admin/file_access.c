@@ -3,6 +3,7 @@
 
 #include "base/directory.h"
 #include "base/json.h"
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -46,6 +47,31 @@ json_t *file_access_describe_parents(const char *path)
                     json_array_append_new(parents, file_access_describe(&st)) != 0)
                         return NULL;
         return json_incref(parents);
+}
+
+json_t *file_access_describe_existing_parents(const char *path)
+{
+        json_t *parents = json_object();
+        struct stat st;
+
+        for (const char *slash = path; *slash && (slash = strchr(slash + 1, '/'));) {
+                const char *directory = PATH_FORMAT("%.*s", (int)(slash - path), path);
+                if (stat(directory, &st) == 0)
+                        json_object_set_new(parents, directory, file_access_describe(&st));
+        }
+        return parents;
+}
+
+bool file_access_is_wider(const json_t *copy, const json_t *original)
+{
+        json_int_t mode = json_get_integer(copy, "mode"), allowed = json_get_integer(original, "mode");
+
+        if (allowed & S_IXOTH)
+                return false;
+        return mode & ~allowed & (S_IXGRP | S_IXOTH) ||
+               (mode & S_IXGRP && !json_has_string(copy, "group", json_get_string(original, "group"))) ||
+               (!json_has_string(copy, "user", "root") &&
+                !json_has_string(copy, "user", json_get_string(original, "user")));
 }
 
 static bool admits_more_users(const char *directory, const json_t *original)

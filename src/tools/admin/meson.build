@@ -4,7 +4,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                         zstd]
   admin_lib = static_library(
     'admin', 'admin.c', 'change/apply.c', 'change/edit.c', 'change/named_files.c', 'change/prediction.c', 'change/verification.c',
-    'copy/command.c', 'copy/receive.c',
+    'copy/command.c', 'copy/plan.c', 'copy/receive.c', 'copy/units.c',
     'channel.c', 'config_files.c', 'file_access.c', 'history.c', 'install.c', 'mask_secrets.c', 'remove_node.c', 'rotate_key.c',
     'server.c', 'session.c', 'snapshot.c', 'support_report.c', 'sync.c', 'version_store.c', '../../resource/engine/prerequisites_probe.c',
     '../cli/check/obstacles.c', '../cli/goal.c', '../cli/probe_once.c', '../cli/service_watch.c',

@@ -6,12 +6,14 @@
 #include "base/log.h"
 #include "base/path.h"
 #include "base/text.h"
+#include "monitor/inspect/file_tree.h"
 #include "tools/admin/admin.h"
 #include "tools/admin/change/named_files.h"
 #include "tools/admin/change/prediction.h"
 #include "tools/admin/channel.h"
 #include "tools/admin/config_files.h"
 #include "tools/admin/copy/receive.h"
+#include "tools/admin/file_access.h"
 #include "tools/admin/install.h"
 
 #include <fcntl.h>
@@ -25,8 +27,9 @@ struct server {
         /* the configuration version that the request "prepare" has written to disk, but that is not committed
          * yet; or NULL */
         json_t *prepared;
-        json_t *pending_files; /* what the request "files" has written (named_files.h) */
-        json_t *staged_paths;  /* what the request "stage-path" has prepared (copy/receive.h) */
+        json_t *pending_files;   /* what the request "files" has written (named_files.h) */
+        json_t *staged_paths;    /* what the request "stage-path" has prepared (copy/receive.h) */
+        bool is_copy_incomplete; /* "commit-paths" has failed, and could not be undone */
 };
 
 /* --- queries --- */
@@ -207,11 +210,18 @@ static json_t *handle_install_keys_request(struct server *s, const json_t *reque
 
 /* --- haven copy --- */
 
+/* A coordinator that does not send `attributes` would take them for differences. */
 static json_t *handle_read_path_request(struct server *s, const json_t *request,
                                         char why[static ADMIN_ERROR_SIZE])
 {
-        return json_pack("{s:o}", "tree",
-                         copy_read_listed_path(s->options, json_get_string(request, "path"), why));
+        const char *path = json_get_string(request, "path");
+        json_t *tree = copy_read_listed_path(s->options, path, why);
+
+        if (!json_get_bool(request, "attributes")) {
+                json_decref(file_tree_take_member(tree, "capability"));
+                json_decref(file_tree_take_member(tree, "labels"));
+        }
+        return json_pack("{s:o, s:o}", "tree", tree, "parents", file_access_describe_existing_parents(path));
 }
 
 static json_t *handle_stage_path_request(struct server *s, const json_t *request,
@@ -219,8 +229,10 @@ static json_t *handle_stage_path_request(struct server *s, const json_t *request
 {
         const char *path = json_get_string(request, "path");
         json_auto_t *old = copy_read_listed_path(s->options, path, why);
+        json_t *tree = json_object_get(request, "tree");
 
-        if (old && copy_stage(s->staged_paths, path, old, json_object_get(request, "tree"), why))
+        if (old && (json_get_bool(request, "attributes") || copy_keep_attributes(tree, old, why)) &&
+            copy_stage(s->staged_paths, path, old, tree, why))
                 return json_object();
         copy_discard(s->staged_paths);
         return NULL;
@@ -232,13 +244,37 @@ static json_t *handle_save_paths_request(struct server *s, const json_t *request
         return json_pack("{s:o}", "saved", copy_save_replaced(s->staged_paths, s->options->state_dir, why));
 }
 
+/* With `undoable`, the coordinator continues with "undo-paths" or "keep-paths". */
 static json_t *handle_commit_paths_request(struct server *s, const json_t *request,
                                            char why[static ADMIN_ERROR_SIZE])
 {
         bool good = copy_commit(s->staged_paths, why);
+        char failure[ADMIN_ERROR_SIZE];
+
+        s->is_copy_incomplete = !good && !copy_undo(s->staged_paths, failure);
+        if (s->is_copy_incomplete)
+                admin_fail(why, "%s; %s", why, failure);
+        if (!good || !json_get_bool(request, "undoable"))
+                copy_discard(s->staged_paths);
+        return good ? json_object() : NULL;
+}
+
+static json_t *handle_undo_paths_request(struct server *s, const json_t *request,
+                                         char why[static ADMIN_ERROR_SIZE])
+{
+        bool good = s->is_copy_incomplete ? admin_fail(why, "not all files could be restored")
+                                          : copy_undo(s->staged_paths, why);
 
         copy_discard(s->staged_paths);
         return good ? json_object() : NULL;
+}
+
+static json_t *handle_keep_paths_request(struct server *s, const json_t *request,
+                                         char why[static ADMIN_ERROR_SIZE])
+{
+        copy_discard(s->staged_paths);
+        (void)admin_request_daemon_operation(s->options->run_dir, "recheck", why);
+        return json_object();
 }
 
 static const struct operation {
@@ -261,6 +297,8 @@ static const struct operation {
         {"stage-path", true, handle_stage_path_request},
         {"save-paths", true, handle_save_paths_request},
         {"commit-paths", true, handle_commit_paths_request},
+        {"undo-paths", true, handle_undo_paths_request},
+        {"keep-paths", true, handle_keep_paths_request},
 };
 
 static json_t *dispatch_request(struct server *s, const json_t *request)

@@ -79,8 +79,7 @@ static const struct {
         [OPTION_WAIT_UNTIL_DONE] = {"wait", 'w', NULL, "wait until the command has taken full effect"},
         [OPTION_REPLACE_FILES] = {"replace-files", 0, NULL,
                                   "replace the scripts and password files that differ on other nodes"},
-        [OPTION_IF_MISSING] = {"if-missing", 0, NULL,
-                               "succeed without a change if this has already been done"},
+        [OPTION_IF_MISSING] = {"if-missing", 0, NULL, "create only what does not exist yet"},
         [OPTION_WITNESS] = {"witness", 0, NULL, "invite the machine that will be the witness"},
         [OPTION_OPEN] = {"open", 0, "FIREWALL", "open haven's ports in nftables, ufw or firewalld"},
 };

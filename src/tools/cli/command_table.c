@@ -317,11 +317,13 @@ const struct command cli_commands[] = {
          "  EDITOR=nano haven edit --confirm 60s\n",
          command_apply},
         {"copy", "[PATH...]", 0, 1024,
-         BIT(OPTION_DRY_RUN) | BIT(OPTION_YES) | BIT(OPTION_FORCE) | BIT(OPTION_JSON),
+         BIT(OPTION_DRY_RUN) | BIT(OPTION_YES) | BIT(OPTION_FORCE) | BIT(OPTION_IF_MISSING) |
+                 BIT(OPTION_JSON),
          "copy the paths of the setting 'same' to the other nodes",
          "Shows how the paths that groups list in 'same' differ on the other nodes, asks, and makes them equal\n"
          "to this node's, with owners, modes and links. Each node keeps the files that are replaced or removed.\n"
-         "The files of a group's active node are replaced only with --force. Requires root.\n\n"
+         "The files of a group's active node are replaced only with --force. With --if-missing, the command only\n"
+         "adds the files that a node lacks, also on the active node. Requires root.\n\n"
          "  haven copy --dry-run\n"
          "  haven copy --yes /etc/letsencrypt\n",
          command_copy},

@@ -1,37 +1,15 @@
 """The group setting `same`, its problem, and `haven copy`."""
 import json
+import re
 
 from lab import health
-from lab.haven import haven_program
+from same_paths import DESCRIBE, Site, needs_earlier
 
-FILES = """
-mkdir -p app/conf.d app/empty; cd app; echo 'workers 4' >main.conf; echo a >conf.d/a; echo hidden >.htpasswd; echo old-key >key
-printf '\\0\\377' >binary; ln -s conf.d/a link; ln -s /nowhere dangling; chmod 600 key; chown nobody:daemon main.conf
-chown -h 4321:4322 link; chmod 2750 conf.d; chown daemon conf.d; echo job >../job
-"""
-DESCRIBE = "find app job -printf '%p %y %m %u %g %l\\n' | sort; find app job -type f | sort | xargs sha256sum"
-
-
-class Site:
-    def __init__(self, cluster, nodes=2, settings="", paths="/mnt/app, /mnt/job"):
-        names = ["alpha", "beta", "gamma"][:nodes]
-        self.c = cluster(names, service=None, arbiter="ping" if nodes == 2 else "none", groups=[
-            "group web { nodes = {%s}  same = {%s}  %s }" % (", ".join(names), paths, settings or "address 10.77.0.111/24 { }")])
-        for machine in self.c.machines():
-            machine.add_disk("/mnt", mib=64)
-        self.sh("alpha", FILES)
-        self.c.start()
-
-    def sh(self, node, script):
-        return self.c.machine(node).run("sh", "-ec", "cd /mnt\n" + script).stdout
-
-    def copy(self, *words, node="alpha", status=0, answer=""):
-        done = self.c.machine(node).run(haven_program(), "-s", self.c[node].socket, "copy", *words, check=False, input=answer)
-        assert done.returncode == status, done.stdout + done.stderr
-        return done.stdout + done.stderr
-
-    def equal(self, node="beta"):
-        return self.sh("alpha", DESCRIBE) == self.sh(node, DESCRIBE) and not self.sh(node, "find . -name .haven-copy")
+PROGRAM = "cp /usr/bin/true app/server; setcap cap_net_bind_service=ep app/server"
+LABEL = "system_u:object_r:httpd_config_t:s0"
+# Changes of every kind, of which that of `job` comes last.
+CHANGES = """cd app; echo new >main.conf; mv conf.d sites; rm binary; mkdir binary; rmdir empty; echo >empty; chmod 750 .
+ln -sfn key link; echo new >../job"""
 
 
 def test_differences_are_reported_shown_and_copied(cluster):
@@ -114,3 +92,134 @@ def test_unsuitable_files_are_refused(cluster):
         s.sh("alpha", "rm -r app/bad")
     assert s.sh("beta", "ls") == "lost+found\n"
     health.wait_problem(s.c, "same-path-differs", node="beta", object="path /mnt/job")
+
+
+def test_an_ignored_file_in_an_obsolete_directory_is_found_before_any_change(cluster):
+    s = Site(cluster)
+    s.copy("--yes")
+    s.sh("beta", "mkdir -p app/7.4/fpm; echo old >app/7.4/fpm/php.ini.dpkg-old")
+    s.sh("alpha", "mv app/main.conf app/new.conf; echo renewed >app/key")
+    before = s.sh("beta", DESCRIBE)
+    said = s.copy("--yes", status=1)
+    assert s.sh("beta", DESCRIBE) == before
+    assert "/mnt/app/7.4/fpm/php.ini.dpkg-old" in said and "nothing was changed" in said
+    s.sh("beta", "rm app/7.4/fpm/php.ini.dpkg-old")
+    s.copy("--yes")
+    assert s.equal()
+
+
+def test_a_failure_after_the_first_change_is_undone_on_all_nodes(cluster):
+    s = Site(cluster, nodes=3)
+    s.sh("alpha", PROGRAM)
+    s.copy("--yes")
+    describe = DESCRIBE + "; getcap -r app; stat -c %y app/main.conf; find . -name .haven-copy"
+    s.sh("alpha", CHANGES + "; echo >>server")
+    for fault, repair in [("chattr +i job", "chattr -i job"), ("chattr +a app/conf.d", "chattr -a app/conf.d"),
+                          ("mount --bind job job", "umount job"), ("mount --bind app/empty app/empty", "umount app/empty")]:
+        s.sh("gamma", fault)
+        before = [s.sh(node, describe) for node in ("beta", "gamma")]
+        said = s.copy("--yes", status=1)
+        assert [s.sh(node, describe) for node in ("beta", "gamma")] == before, said
+        assert "node gamma: cannot" in said and "nothing was changed" in said
+        s.sh("gamma", repair)
+    s.copy("--yes")
+    assert s.equal("beta") and s.equal("gamma")
+
+
+def test_a_disk_that_fills_up_during_the_copy_keeps_its_files(cluster):
+    s = Site(cluster)
+    s.copy("--yes")
+    s.sh("alpha", "echo new >app/main.conf; rm app/key; mkdir app/z; cd app/z; seq 2000 | xargs mkdir")
+    s.sh("beta", "fallocate -l 1M spare; cat /dev/zero >filler || true; rm spare; sync -f .")
+    before = s.sh("beta", DESCRIBE)
+    said = s.copy("--yes", status=1)
+    assert s.sh("beta", DESCRIBE) == before
+    assert "cannot create /mnt/app/z/" in said and "No space left" in said and "nothing was changed" in said
+
+
+def test_capabilities_and_labels_are_compared_copied_and_saved(cluster):
+    s = Site(cluster)
+    attributes = "getfattr -dh -m security app/server app/conf.d app/link"
+    s.sh("alpha", PROGRAM + "; setfattr -h -n security.selinux -v %s app/server app/conf.d app/link" % LABEL)
+    s.copy("--yes")
+    assert s.sh("beta", attributes) == s.sh("alpha", attributes)
+    assert s.sh("beta", attributes).count(LABEL) == 3
+
+    s.sh("beta", "setcap cap_net_raw=ep app/server; setfattr -n security.selinux -v %s app/main.conf" % LABEL)
+    health.wait_cause(s.c, "same-path-differs", "capabilities", node="beta")
+    s.sh("alpha", "echo new >app/main.conf")
+    result = json.loads(s.copy("--yes", "--json"))
+    assert {d["path"]: d["change"] for d in result["differences"]} == {"/mnt/app/server": "capabilities", "/mnt/app/main.conf": "content"}
+    assert "cap_net_bind_service=ep" in s.sh("beta", "getcap app/server")
+    assert "cap_net_raw=ep" in s.sh("beta", "getcap %s/mnt/app/server" % result["saved"]["beta"])
+    assert LABEL in s.sh("beta", "getfattr -n security.selinux app/main.conf")
+    assert "equal on all nodes" in s.copy("--dry-run")
+    health.wait_cleared(s.c, "same-path-differs")
+
+
+def test_a_file_in_a_private_directory_is_neither_shown_nor_exposed(cluster):
+    s = Site(cluster, paths="/mnt/app, /mnt/job, /mnt/home/site")
+    s.sh("alpha", "mkdir -m 700 app/private home; chown daemon home; mkdir home/site; echo secret-1 | tee app/private/db >home/site/db")
+    s.sh("beta", "mkdir -m 755 home")
+    said = s.copy("--yes", status=1)
+    assert s.sh("beta", "find . -type f") == ""
+    s.sh("beta", re.search("run '(.*)' there", said)[1])
+    s.copy("--yes")
+    assert s.sh("beta", "stat -c '%a %U' home; cat home/site/db") == "700 daemon\nsecret-1\n"
+
+    s.sh("alpha", "echo secret-2 | tee app/private/db >home/site/db; echo public >app/main.conf")
+    shown = s.copy("--dry-run")
+    assert "+public" in shown and "secret" not in shown
+    s.sh("alpha", "chmod 755 app/private home")
+    assert "secret" not in s.copy("--dry-run")
+
+    s.sh("beta", "mkfifo app/private/secret-name")
+    health.wait_cause(s.c, "same-path-differs", "cannot compare a file in /mnt/app/private:", node="beta")
+
+
+def test_a_file_of_an_unnamed_owner_is_not_given_to_an_account(cluster):
+    s = Site(cluster)
+    s.sh("beta", "(cat /etc/passwd; echo guest:x:4555:1::/:/bin/sh) >passwd; mount --bind passwd /etc/passwd")
+    s.sh("alpha", "cp /usr/bin/true app/tool; chown 4555 app/tool; chmod 4755 app/tool")
+    assert "belongs to guest here" in s.copy("--yes", status=1)
+    assert s.sh("beta", "find . -user guest") == ""
+
+
+def test_a_path_that_two_nodes_use_can_be_copied_from_either(cluster):
+    s = Site(cluster, extra="group mail { nodes = {beta, alpha}  same = {/mnt/job}  address 10.77.0.112/24 { } }\n")
+    s.c.wait_group("web", "alpha")
+    s.c.wait_group("mail", "beta")
+    s.copy("--yes")
+    s.sh("beta", "echo renewed >job")
+    s.copy("--yes", "/mnt/job", node="beta")
+    assert s.equal() and s.sh("alpha", "cat job") == "renewed\n"
+
+
+@needs_earlier
+def test_copies_to_and_from_an_earlier_release(cluster):
+    s = Site(cluster, earlier="beta")
+    s.sh("alpha", "cp /usr/bin/true app/server")
+    s.copy("--yes")
+    for node in "alpha", "beta":
+        s.sh(node, PROGRAM)
+        assert "equal on all nodes" in s.copy("--dry-run", node=node)
+    health.wait_healthy(s.c)
+
+    before = s.sh("beta", DESCRIBE)
+    s.sh("beta", "chattr +i job")
+    s.sh("alpha", CHANGES)
+    assert "nothing was changed" in s.copy("--yes", status=1)
+    assert s.sh("beta", DESCRIBE) == before
+    s.sh("beta", "chattr -i job")
+    s.copy("--yes")
+    assert s.equal()
+
+    s.sh("beta", "echo newer >job")
+    s.copy("--yes", "--force", node="beta")
+    assert s.equal()
+    s.sh("alpha", "echo >>app/server; setcap cap_net_bind_service=ep app/server")
+    assert "cannot keep the file capabilities of /mnt/app/server" in s.copy("--yes", status=1)
+    assert "would lose its file capabilities" in s.copy("--yes", "--force", node="beta", status=1)
+    assert s.sh("alpha", "getcap app/server") == s.sh("beta", "getcap app/server") != ""
+    s.haven("move", "web", "beta")
+    s.haven("move", "web", "alpha")

@@ -1,5 +1,5 @@
 /* `haven copy`: shows how the paths of the setting `same` differ on the other nodes, and replaces them with this
- * node's. No node changes a file before all of them have prepared the change. */
+ * node's. No node changes a file before all of them have prepared the change, and a later failure is undone on all. */
 #include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/json.h"
@@ -8,23 +8,26 @@
 #include "base/text.h"
 #include "config/same.h"
 #include "monitor/inspect/file_tree.h"
+#include "tools/admin/copy/plan.h"
+#include "tools/admin/copy/units.h"
 #include "tools/admin/session.h"
 
 #include <sodium.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 struct copy {
         struct admin_session *session;
         const json_t *args;
-        json_t *trees;                 /* {PATH: tree} of this node */
-        json_t *differences;           /* [{node, path, change}] */
-        json_t *saved;                 /* {NODE: the directory with its replaced files} */
-        json_t *outdated[NODES_MAX];   /* {PATH: true} of the listed paths that differ on the node */
+        json_t *trees;       /* {PATH: this node's response to "read-path"} */
+        json_t *differences; /* [{node, path, change}] */
+        json_t *saved;       /* {NODE: the directory with its replaced files} */
+        json_t *outdated
+                [NODES_MAX]; /* {PATH: {old, new}}: the trees of the listed paths that differ on the node */
+        bool is_earlier_release[NODES_MAX];
         crypto_generichash_state seen; /* of all trees that were compared */
-        bool prints, prints_contents;
-        char unreachable[ADMIN_ERROR_SIZE];
+        bool prints, prints_contents, changes_units;
+        char unfinished[ADMIN_ERROR_SIZE]; /* what is left to do after a successful copy */
 };
 
 /* Returns whether the path belongs to a group of this node and `node`. With `active`, the group must run there. */
@@ -71,12 +74,8 @@ static int create_content_file(const json_t *entry)
         return memory_file_create("content", data, size);
 }
 
-/* Contents that not every user may read, such as private keys, are not shown. */
 static void print_content_difference(const json_t *own, const json_t *other)
 {
-        if (!json_has_string(own, "type", "file") ||
-            !(json_get_integer(own, "mode") & json_get_integer(other, "mode") & S_IROTH))
-                return;
         auto_close int old = create_content_file(other), fresh = create_content_file(own);
         char *argv[] = {"/usr/bin/diff",
                         "-U1",
@@ -98,33 +97,41 @@ static void print_content_difference(const json_t *own, const json_t *other)
 
 static const char *name_change(const json_t *own, const json_t *other)
 {
-        static const char *const members[][2] = {
-                {"type", "type"}, {"data", "content"}, {"user", "owner"}, {"group", "owner"}};
+        static const char *const members[][2] = {{"type", "type"},  {"data", "content"},
+                                                 {"user", "owner"}, {"group", "owner"},
+                                                 {"mode", "mode"},  {"capability", "capabilities"}};
 
         for (size_t i = 0; own && other && i < ARRAY_SIZE(members); i++)
-                if (!json_equal(json_object_get(own, members[i][0]), json_object_get(other, members[i][0])))
+                if ((json_object_get(own, members[i][0]) || json_object_get(other, members[i][0])) &&
+                    !json_equal(json_object_get(own, members[i][0]), json_object_get(other, members[i][0])))
                         return members[i][1];
-        return !own ? "remove" : !other ? "create" : "mode";
+        return !own ? "remove" : !other ? "create" : "labels";
 }
 
-static void add_difference(struct copy *c, int node, const char *path, const json_t *own, const json_t *other)
+/* `own` is the entry that the node gets. */
+static void add_difference(struct copy *c, const struct copy_side *from, const struct copy_side *to,
+                           const char *path, const json_t *own)
 {
-        const char *name = c->session->node[node].name, *change = name_change(own, other);
+        const json_t *other = json_object_get(to->tree, path);
+        const char *change = name_change(own, other);
 
         json_array_append_new(c->differences,
-                              json_pack("{s:s, s:s, s:s}", "node", name, "path", path, "change", change));
+                              json_pack("{s:s, s:s, s:s}", "node", to->node, "path", path, "change", change));
+        c->changes_units |= copy_is_unit_path(path);
         if (c->prints)
-                printf("%s: %s%s%s %s\n", name, own && other ? "change the " : "", change,
+                printf("%s: %s%s%s %s\n", to->node, own && other ? "change the " : "", change,
                        own && other ? " of" : "", path);
-        if (c->prints_contents && strcmp(change, "content") == 0)
+        if (c->prints_contents && strcmp(change, "content") == 0 && json_has_string(own, "type", "file") &&
+            copy_is_public(from, path) && copy_is_public(to, path))
                 print_content_difference(own, other);
 }
 
-/* Returns the node's tree, which is valid until the next request to that node. */
+/* Returns the node's response, which is valid until the next request to that node. */
 static json_t *fetch_tree(struct copy *c, int node, const char *path, char why[static ADMIN_ERROR_SIZE])
 {
-        const json_t *response = admin_session_request(
-                c->session, node, json_pack("{s:s, s:s}", "op", "read-path", "path", path), why);
+        json_t *response = admin_session_request(
+                c->session, node,
+                json_pack("{s:s, s:s, s:b}", "op", "read-path", "path", path, "attributes", true), why);
         json_t *tree = json_object_get(response, "tree");
         auto_free char *text = file_tree_is_valid(tree, path) ? json_dumps(tree, JSON_COMPACT) : NULL;
 
@@ -133,36 +140,75 @@ static json_t *fetch_tree(struct copy *c, int node, const char *path, char why[s
         else if (response)
                 admin_fail(why, "node %s: the files received for %s are malformed",
                            c->session->node[node].name, path);
-        return text ? tree : NULL;
+        return text ? response : NULL;
+}
+
+static struct copy_side get_side(const struct copy *c, int node, const json_t *response)
+{
+        return (struct copy_side){.node = c->session->node[node].name,
+                                  .tree = json_object_get(response, "tree"),
+                                  .parents = json_object_get(response, "parents")};
+}
+
+/* A hook or a new node must not replace the files that are in use with older ones. If both nodes use the path, each
+ * may replace the other's files. The refusal must not suggest a copy that removes a file from this node. */
+static bool check_replaceable(const struct copy *c, int node, const char *path, const json_t *other,
+                              char why[static ADMIN_ERROR_SIZE])
+{
+        const struct admin_session *s = c->session;
+        const char *name = s->node[node].name,
+                   *missing =
+                           copy_find_missing(json_object_get(json_object_get(c->trees, path), "tree"), other);
+
+        if (json_get_bool(c->args, "force") || json_get_bool(c->args, "if_missing") ||
+            !is_shared_with(s, node, path, true) || is_shared_with(s, s->self, path, true))
+                return true;
+        if (missing)
+                return admin_fail(
+                        why,
+                        "%s runs the group, but lacks %s; run 'haven copy --if-missing %s' here to add what it lacks, or add --force to replace its files",
+                        name, missing, path);
+        return admin_fail(
+                why,
+                "%s uses %s, because the group runs there; run 'haven copy %s' on %s, or add --force to replace its files",
+                name, path, path, name);
 }
 
 static bool compare_with_node(struct copy *c, int node, const char *path, char why[static ADMIN_ERROR_SIZE])
 {
-        json_t *own = json_object_get(c->trees, path), *other = fetch_tree(c, node, path, why), *entry;
+        const struct copy_side from = get_side(c, c->session->self, json_object_get(c->trees, path)),
+                               to = get_side(c, node, fetch_tree(c, node, path, why));
         const char *name;
+        json_t *entry;
 
-        if (!other)
+        if (!to.tree)
                 return false;
-        json_object_foreach(own, name, entry)
+        json_auto_t *tree = copy_plan_tree(&from, &to, json_get_bool(c->args, "if_missing"));
+        json_object_foreach(tree, name, entry)
         {
-                if (!json_equal(entry, json_object_get(other, name)))
-                        add_difference(c, node, name, entry, json_object_get(other, name));
+                if (!json_equal(entry, json_object_get(to.tree, name)))
+                        add_difference(c, &from, &to, name, entry);
         }
-        json_object_foreach(other, name, entry)
+        json_object_foreach(to.tree, name, entry)
         {
-                if (!json_object_get(own, name))
-                        add_difference(c, node, name, NULL, entry);
+                if (!json_object_get(tree, name))
+                        add_difference(c, &from, &to, name, NULL);
         }
-        if (json_equal(own, other))
+        const char *conflict = copy_find_type_conflict(from.tree, tree);
+        if (conflict)
+                admin_fail(
+                        c->unfinished,
+                        "%s\n%s is a directory on only one of %s and %s; rename the wrong one, and repeat the command",
+                        c->unfinished, conflict, from.node, to.node);
+        if (json_equal(tree, to.tree))
                 return true;
-        json_object_set_new(c->outdated[node], path, json_true());
-        /* A hook or a new node must not replace the files that are in use with older ones. */
-        return json_get_bool(c->args, "force") || json_get_bool(c->args, "dry_run") ||
-               !is_shared_with(c->session, node, path, true) ||
-               admin_fail(
-                       why,
-                       "%s uses %s, because the group runs there; run 'haven copy' on %s, or add --force to replace its files",
-                       c->session->node[node].name, path, c->session->node[node].name);
+        if (c->prints_contents && copy_find_missing(to.tree, tree))
+                printf("%s may have the only copy of the files to remove; to keep them, first run 'haven copy --if-missing %s' on %s\n",
+                       to.node, path, to.node);
+        c->is_earlier_release[node] = !to.parents;
+        json_object_set_new(c->outdated[node], path, json_pack("{s:O, s:O}", "old", to.tree, "new", tree));
+        return json_get_bool(c->args, "dry_run") ||
+               (check_replaceable(c, node, path, to.tree, why) && copy_plan_check(&from, &to, tree, why));
 }
 
 static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
@@ -180,9 +226,9 @@ static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
                                 continue;
                         if (!s->node[i].online)
                                 admin_fail(
-                                        c->unreachable,
+                                        c->unfinished,
                                         "%s\nnode %s is offline, so its %s is unknown; repeat the command when the node is back",
-                                        c->unreachable, s->node[i].name, path);
+                                        c->unfinished, s->node[i].name, path);
                         else if (!compare_with_node(c, i, path, why))
                                 return false;
                 }
@@ -190,41 +236,87 @@ static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
         return true;
 }
 
-static bool stage_on_node(struct copy *c, int node, char why[static ADMIN_ERROR_SIZE])
+static json_t *send_operation(struct copy *c, int node, const char *operation,
+                              char why[static ADMIN_ERROR_SIZE])
+{
+        return admin_session_request(c->session, node,
+                                     json_pack("{s:s, s:b}", "op", operation, "undoable", true), why);
+}
+
+/* Stages the "old" or "new" trees. Returns the response to "save-paths". */
+static json_t *stage_on_node(struct copy *c, int node, const char *version, char why[static ADMIN_ERROR_SIZE])
 {
         const char *path;
-        json_t *unused;
+        json_t *trees;
 
-        json_object_foreach(c->outdated[node], path, unused)
+        json_object_foreach(c->outdated[node], path, trees)
         {
-                json_t *request = json_pack("{s:s, s:s, s:O}", "op", "stage-path", "path", path, "tree",
-                                            json_object_get(c->trees, path));
+                json_t *request = json_pack("{s:s, s:s, s:O, s:b}", "op", "stage-path", "path", path, "tree",
+                                            json_object_get(trees, version), "attributes", true);
                 if (!admin_session_request(c->session, node, request, why))
-                        return false;
+                        return NULL;
         }
-        const json_t *response =
-                admin_session_request(c->session, node, json_pack("{s:s}", "op", "save-paths"), why);
-        return json_object_set(c->saved, c->session->node[node].name, json_object_get(response, "saved")) ==
-               0;
+        return send_operation(c, node, "save-paths", why);
+}
+
+/* Undoes the copy on the first `count` nodes, of which `committed` have been asked to commit. Adds the outcome to
+ * `why`, and returns false. */
+static bool undo_on_nodes(struct copy *c, const int *nodes, int count, int committed,
+                          char why[static ADMIN_ERROR_SIZE])
+{
+        char failure[ADMIN_ERROR_SIZE];
+        bool is_undone = true;
+
+        for (int i = 0; i < count; i++) {
+                int node = nodes[i];
+                /* An earlier release gets its former files as another copy. */
+                bool good = c->is_earlier_release[node]
+                                    ? i >= committed || (stage_on_node(c, node, "old", failure) &&
+                                                         send_operation(c, node, "commit-paths", failure))
+                                    : send_operation(c, node, "undo-paths", failure) || i >= committed;
+                const char *saved = json_get_string(c->saved, c->session->node[node].name);
+                if (!good)
+                        is_undone = admin_fail(why, "%s\n%s%s%s", why, failure,
+                                               saved[0] ? "; the replaced files are in " : "", saved);
+        }
+        return admin_fail(why, "%s\n%s", why,
+                          is_undone ? "nothing was changed"
+                                    : "the copy is incomplete; remove the cause, and run 'haven copy' again");
 }
 
 static bool replace_on_nodes(struct copy *c, char why[static ADMIN_ERROR_SIZE])
 {
         struct admin_session *s = c->session;
+        int nodes[NODES_MAX], count = 0;
 
-        for (int i = 0; i < s->count; i++)
-                if (json_object_size(c->outdated[i]) > 0 && !stage_on_node(c, i, why))
-                        return admin_fail(why, "%s\nnothing was changed", why);
-        bool good = admin_session_request_all(s, json_pack("{s:s}", "op", "commit-paths"), why);
-        for (int i = 0; i < s->count && !json_get_bool(c->args, "json"); i++) {
-                const char *saved = json_get_string(c->saved, s->node[i].name);
-                if (json_object_size(c->outdated[i]) > 0)
-                        printf("%s: %s%s%s\n", s->node[i].name, s->node[i].response ? "copied" : "incomplete",
-                               saved[0] ? "; the replaced files are in " : "", saved);
+        for (int i = 0; i < s->count; i++) {
+                if (json_object_size(c->outdated[i]) == 0)
+                        continue;
+                nodes[count++] = i;
+                if (json_object_set(c->saved, s->node[i].name,
+                                    json_object_get(stage_on_node(c, i, "new", why), "saved")) != 0)
+                        return undo_on_nodes(c, nodes, count, 0, why);
         }
-        return good ||
-               admin_fail(why, "%s\nthe copy is incomplete; remove the cause, and run 'haven copy' again",
-                          why);
+        for (int i = 0; i < count; i++)
+                if (!send_operation(c, nodes[i], "commit-paths", why))
+                        return undo_on_nodes(c, nodes, count, i + 1, why);
+        for (int i = 0; i < count; i++) {
+                const char *name = s->node[nodes[i]].name, *saved = json_get_string(c->saved, name);
+                if (!c->is_earlier_release[nodes[i]])
+                        (void)send_operation(c, nodes[i], "keep-paths", why);
+                else if (c->changes_units)
+                        admin_fail(
+                                c->unfinished,
+                                "%s\nnode %s: its release does not reload systemd; run 'systemctl daemon-reload' there",
+                                c->unfinished, name);
+                if (!json_get_bool(c->args, "json"))
+                        printf("%s: copied%s%s\n", name, saved[0] ? "; the replaced files are in " : "",
+                               saved);
+        }
+        /* Otherwise this node might still run the former version of a unit. */
+        if (c->changes_units && !copy_reload_units(why))
+                admin_fail(c->unfinished, "%s\nnode %s: %s", c->unfinished, s->node[s->self].name, why);
+        return true;
 }
 
 /* Compares the nodes in a new session. Writes a digest of everything that was compared. */
@@ -293,9 +385,10 @@ bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN
                 json_auto_t *result = json_pack("{s:b, s:O, s:O}", "changed", differs && !dry_run,
                                                 "differences", c.differences, "saved", c.saved);
                 admin_print_json(result);
-        } else if (good && !differs && !c.unreachable[0]) {
-                puts("the paths are equal on all nodes");
+        } else if (good && !differs && !c.unfinished[0]) {
+                puts(json_get_bool(a, "if_missing") ? "no node lacks a file of this node"
+                                                    : "the paths are equal on all nodes");
         }
         end_copy(&c);
-        return good && (!c.unreachable[0] || admin_fail(why, "%s", c.unreachable));
+        return good && (!c.unfinished[0] || admin_fail(why, "%s", c.unfinished));
 }

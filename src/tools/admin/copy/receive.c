@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "config/same.h"
 #include "monitor/inspect/file_tree.h"
+#include "tools/admin/copy/units.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,6 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -57,6 +59,24 @@ json_t *copy_read_listed_path(const struct daemon_options *o, const char *path,
         return listed && !own ? file_tree_read(path, why) : NULL;
 }
 
+bool copy_keep_attributes(json_t *tree, const json_t *old, char why[static ADMIN_ERROR_SIZE])
+{
+        const char *name;
+        json_t *entry;
+
+        json_object_foreach(tree, name, entry)
+        {
+                const json_t *present = json_object_get(old, name);
+                json_object_set(entry, "labels", json_object_get(present, "labels"));
+                if (json_object_set(entry, "capability", json_object_get(present, "capability")) == 0 &&
+                    !json_equal(entry, present))
+                        return admin_fail(
+                                why, "%s would lose its file capabilities; upgrade haven on the sending node",
+                                name);
+        }
+        return true;
+}
+
 static bool is_directory(const json_t *entry)
 {
         return json_has_string(entry, "type", "directory");
@@ -72,6 +92,51 @@ static bool find_owner(const json_t *entry, uid_t *ret_uid, gid_t *ret_gid)
         return *ret_uid != (uid_t)-1 && *ret_gid != (gid_t)-1;
 }
 
+/* An owner without a name is copied as a number, which must not belong to an account of this node. */
+static bool check_owner(const char *name, const json_t *entry, char why[static ADMIN_ERROR_SIZE])
+{
+        uid_t uid;
+        gid_t gid;
+
+        if (!find_owner(entry, &uid, &gid))
+                return admin_fail(why, "the user or group of %s (%s:%s) does not exist here; create it", name,
+                                  json_get_string(entry, "user"), json_get_string(entry, "group"));
+        const struct passwd *user = json_is_integer(json_object_get(entry, "user")) ? getpwuid(uid) : NULL;
+        const struct group *group = json_is_integer(json_object_get(entry, "group")) ? getgrgid(gid) : NULL;
+        return (!user && !group) ||
+               admin_fail(
+                       why,
+                       "the %s ID %u of %s has no name on the sending node, but belongs to %s here; give the file a named owner",
+                       user ? "user" : "group", user ? uid : gid, name,
+                       user ? user->pw_name : group->gr_name);
+}
+
+/* Sets an attribute of the open file `fd` or, with `link`, of that entry of the directory `fd`. */
+static bool write_attribute(int fd, const char *link, const char *name, const json_t *value)
+{
+        size_t size = 0;
+        auto_free char *data = file_tree_decode_value(value, &size);
+
+        if (!link)
+                return data && fsetxattr(fd, name, data, size, 0) == 0;
+        return data && lsetxattr(fd == AT_FDCWD ? link : PATH_FORMAT("/proc/self/fd/%d/%s", fd, link), name,
+                                 data, size, 0) == 0;
+}
+
+/* Must follow the change of the owner, which removes the capabilities. */
+static bool write_attributes(int fd, const char *link, const json_t *entry)
+{
+        json_t *value, *capability = json_object_get(entry, "capability");
+        const char *name;
+
+        json_object_foreach(json_object_get(entry, "labels"), name, value)
+        {
+                if (!write_attribute(fd, link, name, value))
+                        return false;
+        }
+        return !capability || write_attribute(fd, link, FILE_TREE_CAPABILITY, capability);
+}
+
 /* Creates a file or link, or gives a new or existing directory its attributes. Returns 0 or a negative errno. */
 static int write_entry(int at, const char *name, const json_t *entry)
 {
@@ -84,7 +149,8 @@ static int write_entry(int at, const char *name, const json_t *entry)
                 return -EINVAL;
         if (json_has_string(entry, "type", "link"))
                 return symlinkat(data, at, name) == 0 &&
-                                       fchownat(at, name, uid, gid, AT_SYMLINK_NOFOLLOW) == 0
+                                       fchownat(at, name, uid, gid, AT_SYMLINK_NOFOLLOW) == 0 &&
+                                       write_attributes(at, name, entry)
                                ? 0
                                : -errno;
         if (is_directory(entry) && mkdirat(at, name, 0700) == -1 && errno != EEXIST)
@@ -94,7 +160,8 @@ static int write_entry(int at, const char *name, const json_t *entry)
                        is_directory(entry) ? OPEN_DIRECTORY : O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
         return fd != -1 && (is_directory(entry) || io_write_all(fd, data, size) == 0) &&
                                fchown(fd, uid, gid) == 0 &&
-                               fchmod(fd, (mode_t)json_get_integer(entry, "mode")) == 0 && fsync(fd) == 0
+                               fchmod(fd, (mode_t)json_get_integer(entry, "mode")) == 0 &&
+                               write_attributes(fd, NULL, entry) && fsync(fd) == 0
                        ? 0
                        : -errno;
 }
@@ -152,20 +219,97 @@ void copy_discard(json_t *staged)
         json_array_clear(staged);
 }
 
+/* A step is {path, old, new}: it changes one entry. `old` or `new` is missing if the entry is created or removed.
+ * Unless they are directories, both versions are prepared in the stage, as `old_file` and `new_file`. */
+static void add_step(json_t *steps, size_t index, const char *path, json_t *old, json_t *fresh)
+{
+        json_array_insert_new(steps, index,
+                              json_pack("{s:s, s:O*, s:O*}", "path", path, "old", old, "new", fresh));
+}
+
+/* Removals come first, and begin with the innermost entry. Links follow the files, so that they never point to one
+ * that is still to come. While its contents change, a directory has only the permissions that its old and its
+ * new mode share, so that neither its old nor its new files are exposed. */
+static json_t *list_steps(json_t *old, json_t *tree)
+{
+        json_t *steps = json_array(), *entry;
+        json_auto_t *links = json_array(), *last = json_array();
+        const char *name;
+
+        json_object_foreach(old, name, entry)
+        {
+                const json_t *fresh = json_object_get(tree, name);
+                if (!fresh || is_directory(fresh) != is_directory(entry))
+                        add_step(steps, 0, name, entry, NULL);
+        }
+        json_object_foreach(tree, name, entry)
+        {
+                json_t *present = json_object_get(old, name),
+                       *list = json_has_string(entry, "type", "link") ? links : steps;
+                if (json_equal(entry, present))
+                        continue;
+                json_auto_t *first = json_copy(entry);
+                if (is_directory(entry) != is_directory(present))
+                        present = NULL;
+                if (is_directory(present)) {
+                        json_object_set_new(first, "mode",
+                                            json_integer(json_get_integer(entry, "mode") &
+                                                         json_get_integer(present, "mode")));
+                        add_step(last, 0, name, first, entry);
+                }
+                add_step(list, json_array_size(list), name, present, first);
+        }
+        json_array_extend(steps, links);
+        json_array_extend(steps, last);
+        return steps;
+}
+
+/* The steps remove only what the tree `old` has, so an ignored file would keep its directory from being removed. */
+static bool check_removable(const char *path, const json_t *old, char why[static ADMIN_ERROR_SIZE])
+{
+        auto_close int at = file_tree_open_parent(path);
+        int fd = at < 0 ? -1 : openat(at, strrchr(path, '/') + 1, OPEN_DIRECTORY);
+        auto_closedir DIR *directory = fd < 0 ? NULL : fdopendir(fd);
+
+        for (const struct dirent *e; (e = directory_next(directory));)
+                if (!json_object_get(old, PATH_FORMAT("%s/%s", path, e->d_name)))
+                        return admin_fail(
+                                why,
+                                "cannot remove the directory of %s/%s, which haven neither copies nor saves; remove that file first",
+                                path, e->d_name);
+        return true;
+}
+
+/* Writes both versions of the step's entry into the stage. Returns 0 or a negative errno. */
+static int stage_step(int stage, json_t *step, const char *prefix)
+{
+        const char *path = json_get_string(step, "path"), *old_file = PATH_FORMAT("%s.old", prefix),
+                   *new_file = PATH_FORMAT("%s.new", prefix);
+        const json_t *old = json_object_get(step, "old"), *fresh = json_object_get(step, "new");
+        int error = 0;
+
+        json_object_set_new(step, "old_file", json_string(old_file));
+        json_object_set_new(step, "new_file", json_string(new_file));
+        if (old && !is_directory(old)) {
+                /* A hard link also keeps what a tree lacks, such as the times. */
+                auto_close int at = file_tree_open_parent(path);
+                if (at < 0 || linkat(at, strrchr(path, '/') + 1, stage, old_file, 0) == -1)
+                        error = write_entry(stage, old_file, old);
+        }
+        return error || !fresh || is_directory(fresh) ? error : write_entry(stage, new_file, fresh);
+}
+
 bool copy_stage(json_t *staged, const char *path, json_t *old, json_t *tree,
                 char why[static ADMIN_ERROR_SIZE])
 {
         char stage[PATH_MAX + 1];
-        const char *name;
-        json_t *entry, *files = json_object();
-        json_auto_t *job =
-                json_pack("{s:s, s:O, s:O*, s:o}", "path", path, "old", old, "tree", tree, "files", files);
         bool is_shared = false;
-        uid_t uid;
-        gid_t gid;
 
         if (!file_tree_is_valid(tree, path))
                 return admin_fail(why, "the files received for %s are malformed", path);
+        json_t *steps = list_steps(old, tree);
+        json_auto_t *job =
+                json_pack("{s:s, s:O, s:O, s:o}", "path", path, "old", old, "tree", tree, "steps", steps);
         json_object_set_new(job, "stage", json_string(format_stage_path(job, stage)));
         for (size_t i = 0; i < json_array_size(staged); i++)
                 is_shared |= json_has_string(json_array_get(staged, i), "stage", stage);
@@ -178,19 +322,15 @@ bool copy_stage(json_t *staged, const char *path, json_t *old, json_t *tree,
                         why, "cannot create %s: %s%s", stage, strerror(-fd),
                         fd == -ENOENT ? "; create its parent directory, or list that in the setting 'same'"
                                       : "");
-        json_object_foreach(tree, name, entry)
-        {
-                if (json_equal(entry, json_object_get(old, name)))
-                        continue;
-                if (!find_owner(entry, &uid, &gid))
-                        return admin_fail(
-                                why, "the user or group of %s (%s:%s) does not exist here; create it", name,
-                                json_get_string(entry, "user"), json_get_string(entry, "group"));
-                const char *file = PATH_FORMAT("%zu.%zu", json_array_size(staged), json_object_size(files));
-                int error = is_directory(entry) ? 0 : write_entry(fd, file, entry);
+        for (size_t i = 0; i < json_array_size(steps); i++) {
+                json_t *step = json_array_get(steps, i), *fresh = json_object_get(step, "new");
+                const char *name = json_get_string(step, "path");
+                if (fresh ? !check_owner(name, fresh, why)
+                          : is_directory(json_object_get(step, "old")) && !check_removable(name, old, why))
+                        return false;
+                int error = stage_step(fd, step, PATH_FORMAT("%zu.%zu", json_array_size(staged), i));
                 if (error)
                         return admin_fail(why, "cannot write the new %s: %s", name, strerror(-error));
-                json_object_set_new(files, name, json_string(file));
         }
         return fsync(fd) == 0 || admin_fail(why, "cannot write %s: %s", stage, strerror(errno));
 }
@@ -241,66 +381,68 @@ json_t *copy_save_replaced(const json_t *staged, const char *state_dir, char why
 
 /* --- The replacement --- */
 
-/* Removes the entry if `entry` is NULL. Returns 0 or a negative errno. */
-static int change_entry(const json_t *job, int stage, const char *path, const json_t *entry)
+/* Makes a step, or reverses it. Returns 0 or a negative errno. */
+static int change_entry(int stage, const json_t *step, bool undo)
 {
-        const char *name = strrchr(path, '/') + 1;
-        auto_close int at = file_tree_open_parent(path);
+        const char *path = json_get_string(step, "path"), *name = strrchr(path, '/') + 1, *label;
+        json_t *from = json_object_get(step, undo ? "new" : "old"),
+               *to = json_object_get(step, undo ? "old" : "new"), *value;
+        auto_close int at = stage < 0 ? stage : file_tree_open_parent(path);
         int error = 0;
 
         if (at < 0)
                 return at;
-        if (is_directory(entry))
-                error = write_entry(at, name, entry);
-        else if (entry ? renameat(stage, json_get_string(json_object_get(job, "files"), path), at, name)
-                       : unlinkat(at, name,
-                                  is_directory(json_object_get(json_object_get(job, "old"), path))
-                                          ? AT_REMOVEDIR
-                                          : 0))
+        if (is_directory(to)) {
+                error = write_entry(at, name, to);
+                json_object_foreach(json_object_get(from, "labels"), label, value)
+                {
+                        if (!json_object_get(json_object_get(to, "labels"), label))
+                                (void)lremovexattr(PATH_FORMAT("/proc/self/fd/%d/%s", at, name), label);
+                }
+        } else if (to ? renameat(stage, json_get_string(step, undo ? "old_file" : "new_file"), at, name)
+                      : unlinkat(at, name, is_directory(from) ? AT_REMOVEDIR : 0)) {
                 error = -errno;
+        }
         return error || fsync(at) == 0 ? error : -errno;
 }
 
-/* Returns the entries to change, in order, as [PATH, whether to remove it]. Removals begin with the innermost
- * entry. Links come last, so that they never point to a file that is still to come. */
-static json_t *list_steps(const json_t *job)
-{
-        json_t *tree = json_object_get(job, "tree"), *steps = json_array(), *entry;
-        json_auto_t *links = json_array();
-        const char *name;
-
-        json_object_foreach(json_object_get(job, "old"), name, entry)
-        {
-                const json_t *fresh = json_object_get(tree, name);
-                if (!fresh || is_directory(fresh) != is_directory(entry))
-                        json_array_insert_new(steps, 0, json_pack("[s, b]", name, true));
-        }
-        json_object_foreach(json_object_get(job, "files"), name, entry)
-        {
-                bool is_link = json_has_string(json_object_get(tree, name), "type", "link");
-                json_array_append_new(is_link ? links : steps, json_pack("[s, b]", name, false));
-        }
-        json_array_extend(steps, links);
-        return steps;
-}
-
-static bool commit_job(const json_t *job, char why[static ADMIN_ERROR_SIZE])
+/* Counts the steps in the member `begun`, including one that has failed, which may have had an effect. */
+static bool commit_job(json_t *job, char why[static ADMIN_ERROR_SIZE])
 {
         auto_close int stage = open_stage(json_get_string(job, "stage"));
-        json_auto_t *steps = list_steps(job);
+        const json_t *steps = json_object_get(job, "steps");
 
         for (size_t i = 0; i < json_array_size(steps); i++) {
                 const json_t *step = json_array_get(steps, i);
-                const char *path = json_string_value(json_array_get(step, 0));
-                const json_t *entry = json_is_true(json_array_get(step, 1))
-                                              ? NULL
-                                              : json_object_get(json_object_get(job, "tree"), path);
-                int error = stage < 0 ? stage : change_entry(job, stage, path, entry);
+                json_object_set_new(job, "begun", json_integer((json_int_t)i + 1));
+                int error = change_entry(stage, step, false);
                 if (error)
-                        return admin_fail(why, "cannot %s %s: %s", entry ? "replace" : "remove", path,
-                                          strerror(-error));
+                        return admin_fail(why, "cannot %s %s: %s",
+                                          !json_object_get(step, "new")  ? "remove"
+                                          : json_object_get(step, "old") ? "replace"
+                                                                         : "create",
+                                          json_get_string(step, "path"), strerror(-error));
         }
         return true;
+}
+
+static bool has_changed_units(const json_t *staged)
+{
+        for (size_t i = 0; i < json_array_size(staged); i++) {
+                const json_t *job = json_array_get(staged, i), *steps = json_object_get(job, "steps");
+                for (size_t k = 0; k < (size_t)json_get_integer(job, "begun"); k++)
+                        if (copy_is_unit_path(json_get_string(json_array_get(steps, k), "path")))
+                                return true;
+        }
+        return false;
+}
+
+static bool is_unchanged(const json_t *job)
+{
+        char ignored[FILE_TREE_ERROR_SIZE];
+        json_auto_t *now = file_tree_read(json_get_string(job, "path"), ignored);
+
+        return json_equal(now, json_object_get(job, "old"));
 }
 
 bool copy_commit(const json_t *staged, char why[static ADMIN_ERROR_SIZE])
@@ -308,15 +450,37 @@ bool copy_commit(const json_t *staged, char why[static ADMIN_ERROR_SIZE])
         /* A later edit has not been saved, and must not be overwritten. */
         for (size_t i = 0; i < json_array_size(staged); i++) {
                 const json_t *job = json_array_get(staged, i);
-                json_auto_t *now = file_tree_read(json_get_string(job, "path"), why);
                 if (!json_get_bool(job, "saved"))
                         return admin_fail(why, "the files that would be replaced have not been saved");
-                if (!json_equal(now, json_object_get(job, "old")))
+                if (!is_unchanged(job))
                         return admin_fail(why, "%s has just been changed by another program",
                                           json_get_string(job, "path"));
         }
         for (size_t i = 0; i < json_array_size(staged); i++)
                 if (!commit_job(json_array_get(staged, i), why))
                         return false;
-        return true;
+        return !has_changed_units(staged) || copy_reload_units(why);
+}
+
+bool copy_undo(const json_t *staged, char why[static ADMIN_ERROR_SIZE])
+{
+        bool reloads = has_changed_units(staged), good = true;
+        char ignored[ADMIN_ERROR_SIZE];
+
+        for (size_t i = json_array_size(staged); i-- > 0;) {
+                json_t *job = json_array_get(staged, i);
+                size_t begun = (size_t)json_get_integer(job, "begun");
+                if (begun == 0)
+                        continue;
+                auto_close int stage = open_stage(json_get_string(job, "stage"));
+                /* The step that has failed may fail again, so only the result counts. */
+                while (begun-- > 0)
+                        (void)change_entry(stage, json_array_get(json_object_get(job, "steps"), begun), true);
+                json_object_del(job, "begun");
+                if (!is_unchanged(job))
+                        good = admin_fail(why, "cannot restore %s", json_get_string(job, "path"));
+        }
+        if (reloads)
+                (void)copy_reload_units(ignored);
+        return good;
 }

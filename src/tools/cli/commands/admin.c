@@ -152,9 +152,9 @@ enum cli_status command_copy(const struct command *command, const struct argumen
                 }
         }
         return exec_haven_admin(a, "copy",
-                                json_pack("{s:o, s:b, s:b, s:b}", "paths", paths, "dry_run",
+                                json_pack("{s:o, s:b, s:b, s:b, s:b}", "paths", paths, "dry_run",
                                           a->given[OPTION_DRY_RUN], "yes", a->given[OPTION_YES], "force",
-                                          a->given[OPTION_FORCE]));
+                                          a->given[OPTION_FORCE], "if_missing", a->given[OPTION_IF_MISSING]));
 }
 
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a)

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "monitor/inspect/file_tree.h"
 #include "tools/admin/copy/receive.h"
+#include "tools/admin/copy/units.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -43,6 +44,35 @@ static void only_entries_below_a_directory_of_the_tree_are_valid(void **state)
         }
 }
 
+static void only_security_attributes_are_valid(void **state)
+{
+        static const char *const wrong[] = {"trusted.x", "system.posix_acl_access", "security.evm",
+                                            "security.capability"};
+        json_auto_t *sample = json_load_file(SAMPLES "/file-tree-attributes.json", 0, NULL);
+        json_t *entry = json_object_get(sample, "/etc/app"), *labels = json_object_get(entry, "labels");
+        size_t size;
+
+        assert_true(file_tree_is_valid(sample, "/etc/app"));
+        auto_free char *label = file_tree_decode_value(json_object_get(labels, "security.selinux"), &size);
+        assert_string_equal(label, "system_u:object_r:bin_t:s0");
+        for (size_t i = 0; i < ARRAY_SIZE(wrong); i++) {
+                json_object_set(labels, wrong[i], json_object_get(entry, "capability"));
+                assert_false(file_tree_is_valid(sample, "/etc/app"));
+                json_object_del(labels, wrong[i]);
+        }
+        json_object_set_new(entry, "capability", json_string("?"));
+        assert_false(file_tree_is_valid(sample, "/etc/app"));
+}
+
+static void unit_files_are_recognized(void **state)
+{
+        assert_true(copy_is_unit_path("/etc/systemd/system/job.service.d/override.conf"));
+        assert_true(copy_is_unit_path("/etc/containers/systemd/app.container"));
+        assert_true(copy_is_unit_path("/opt/app/app.timer"));
+        assert_true(copy_is_unit_path("/etc/init.d/app"));
+        assert_false(copy_is_unit_path("/etc/letsencrypt/live/my.service.example/cert.pem"));
+}
+
 static void a_file_is_replaced_only_after_it_has_been_saved(void **state)
 {
         char made[] = "/tmp/haven-copy-XXXXXX", top[PATH_MAX], why[ADMIN_ERROR_SIZE];
@@ -76,6 +106,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(only_entries_below_a_directory_of_the_tree_are_valid),
+                cmocka_unit_test(only_security_attributes_are_valid),
+                cmocka_unit_test(unit_files_are_recognized),
                 cmocka_unit_test(a_file_is_replaced_only_after_it_has_been_saved),
         };
 
