@@ -207,9 +207,10 @@ order.
 
 # EQUAL FILES
 
-For the paths in *same*, haven compares contents, modes, the names of owners, and the targets of symbolic links, which it never follows.
-Files named _.\*.lock_, _.\*.swp_, _.\*.swo_ or _\*.dpkg-\*_ are ignored. Times, hard links and extended attributes are neither compared
-nor copied.
+For the paths in *same*, haven compares contents, modes, the names of owners, file capabilities, and the targets of symbolic links, which it
+never follows. *haven copy* also compares and copies security labels, such as SELinux's; a file keeps its labels if the original has none.
+Files named _.\*.lock_, _.\*.swp_, _.\*.swo_ or _\*.dpkg-\*_ are ignored. Times, hard links and other extended attributes are neither
+compared nor copied.
 
 *haven copy* lists and copies backup files, such as _\*~_, _\*.bak_, _\*.old_, _\*.orig_ and _\*.rpmnew_. Health reports them only if a
 service's configuration includes them, as nginx's _sites-enabled/\*_ does.
@@ -218,14 +219,27 @@ A path cannot overlap a mirror, a database, or files that belong to one machine:
 accounts, and haven's own files. It can hold 16 MiB in 10,000 entries, but no special files, mount points or access control lists. The
 directories above it must not be symbolic links.
 
+While a node lacks a file that the active node has in these paths, it gets the group only in a failover or a shutdown. *haven move*,
+*standby* and *drill* first compare the present files, and are refused without *--force*. An automatic failback waits; for that, the nodes
+compare the names of their files every 10s, and when a node returns. The same holds if a path cannot be read or exceeds the limit of entries.
+Backup files, different contents, and paths whose *same-path-differs* is in *accept* prevent no move. Nor does a node of an earlier release.
+
 *haven copy* lists the differences in the given paths, or in all, asks, and makes the other nodes equal to this one. It also removes files
-that this node lacks. It shows changed lines only of files that everyone may read, and reloads no service. The command needs root and the
-connection of *haven-apply*(8).
+that this node lacks, so after a failover, first run *haven copy --if-missing* on the former node. The command shows changed lines only of
+files that every user can read on both nodes. If it has changed a unit file or a drop-in, it runs *systemctl daemon-reload* on the nodes
+involved. It reloads no service. The command needs root and the connection of *haven-apply*(8).
 
 Every node first writes the new files under temporary names, and saves those that it will replace or remove in a new directory below
-_/var/lib/haven/replaced_, which haven never deletes. If that fails on any node, nothing is changed. Each file is then replaced atomically.
-After an interruption, some files can still be old; the problem remains until you repeat the command. If a node is offline, the others
-are updated, and the exit status is 1.
+_/var/lib/haven/replaced_, which haven never deletes. Each file is then replaced atomically. If a step fails on any node, all nodes get
+their former files back. After a power failure or a lost connection, some files can still be old; the problem remains until you repeat the
+command. If a node is offline, the others are updated, and the exit status is 1.
+
+The command changes nothing in these cases:
+
+- A directory that it must remove contains an ignored file.
+- A directory above the path protects the files on this node, but not on the other.
+- The owner of a file does not exist on the other node, or is an ID that has a name only there.
+- A node of an earlier release would drop capabilities or labels, or cannot rule out the two previous cases.
 
 *--dry-run*
 	Only shows the differences.
@@ -234,11 +248,14 @@ are updated, and the exit status is 1.
 	Does not ask, and shows no contents. Use this option in hooks.
 
 *--force*
-	Also replaces the files of the node on which the group runs.
+	Also replaces the files of the node on which the group runs. The option is not needed if a group that lists the path runs on this node.
+
+*--if-missing*
+	Only creates the files that a node lacks, also on the active node. Nothing is replaced or removed.
 
 *--json*
 	Prints *changed*, *saved* (the directory on each node) and *differences*, each with *node*, *path* and *change*, which is "create",
-	"remove", "type", "content", "owner" or "mode".
+	"remove", "type", "content", "owner", "mode", "capabilities" or "labels".
 
 # OPTIONAL RESOURCES
 

@@ -158,7 +158,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	run *haven clear*. A move that has failed has no further effect, but one that maintenance delays happens afterward.
 
 	The commands *move*, *drill* and *standby* are refused if they would stop a running group, unless you give *--force*. That is the case
-	if the target has a problem that would make the start fail, or if the checks that run there have not passed within 5 s.
+	if the target has a problem that would make the start fail, if it lacks a file of the setting *same*, or if the checks that run there
+	have not passed within 5 s.
 
 	The command waits until the group has started on the target and its checks have passed. After the first failure there, the group
 	returns and the command fails. With *--no-wait*, it returns as soon as the cluster has recorded the request.
@@ -244,7 +245,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 *apply* [*--dry-run*] [*--confirm* _DURATION_] [*--force*] [*--no-wait*] [*--replace-files*] [_FILE_ | *--restore* _VERSION_ | *--remove-node* _NODE_ | *--list*]
 	Changes the configuration of all nodes. See *haven-apply*(8).
 
-*copy* [*--dry-run*] [*-y*|*--yes*] [*--force*] [_PATH_...]
+*copy* [*--dry-run*] [*-y*|*--yes*] [*--force*] [*--if-missing*] [_PATH_...]
 	Makes the paths of the setting *same* on the other nodes equal to this node's. See *EQUAL FILES* in *haven-groups*(5).
 
 *rotate-key*

@@ -62,9 +62,10 @@ static void explain_node(const struct cluster *c, const struct placement_query *
                                  eligibility_text(all));
         if (all == ELIGIBILITY_OK && cluster_group_report(c, node, g).state == OWNERSHIP_NONE &&
             planned_verification_on_node(c, g, node) != VERIFICATION_PASSED)
-                append_formatted(
-                        text, size,
-                        ", but its checks have not passed yet, so it gets the group only in a failover");
+                append_formatted(text, size, ", but %s, so it gets the group only in a failover",
+                                 planned_verification_on_node(c, g, node) == VERIFICATION_FAILED
+                                         ? "it lacks something that 'haven health' names"
+                                         : "its checks have not passed yet");
         if (q->penalty[node])
                 append_formatted(text, size,
                                  ", preference lowered by %u because a node health check is failing",

@@ -11,7 +11,7 @@ helpers += {'haven-core': {
                                 'group/start_times.c', 'monitoring/check_results.c', 'monitoring/incidents.c', 'monitoring/problem_alerts.c', 'monitoring/watch.c', 'monitoring/watch_state.c', 'monitoring/watch_view.c',
                                 'problems/addresses.c', 'problems/arbiter.c', 'problems/clients.c',
                                 'problems/fencing.c', 'problems/groups.c', 'problems/links.c',
-                                'problems/monitoring.c', 'problems/nodes.c', 'problems/inspection.c',
+                                'problems/missing_files.c', 'problems/monitoring.c', 'problems/nodes.c', 'problems/inspection.c',
                                 'problems/standby_checks.c', 'problems/problems.c', 'quorum/arbiter.c', 'quorum/arbiter_disk.c',
                                 'quorum/arbiter_etcd.c', 'quorum/arbiter_fence.c', 'quorum/arbiter_witness.c',
                                 'quorum/fence.c', 'quorum/lease_gate.c', 'quorum/pill.c', 'quorum/unfence.c', 'status/failover_forecast.c',

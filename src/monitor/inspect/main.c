@@ -224,6 +224,28 @@ static json_int_t used_cpu_us(int who)
                u.ru_stime.tv_usec;
 }
 
+static json_t *inspect_node(const json_t *request)
+{
+        struct inspection in = {.request = request,
+                                .self = json_get_string(request, "self"),
+                                .description = json_object(),
+                                .findings = json_array(),
+                                .answers = json_object(),
+                                .traffic = json_object()};
+        json_t *peers = parse_peer_descriptions(&in);
+
+        inspect_boot(&in);
+        inspect_programs(&in);
+        inspect_same_paths(&in);
+        inspect_network(&in);
+        inspect_open_ports(&in);
+        finish_description(&in);
+        return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "description", in.description, "findings",
+                         in.findings, "answering", inspect_ping_offline_nodes(&in), "answers", in.answers,
+                         "traffic", in.traffic, "peers", peers, "cpu_us",
+                         used_cpu_us(RUSAGE_SELF) + used_cpu_us(RUSAGE_CHILDREN));
+}
+
 int main(void)
 {
         json_t *request = fcntl(REPLY_FD, F_SETFD, FD_CLOEXEC) == 0 ? json_loadf(stdin, 0, NULL) : NULL;
@@ -232,23 +254,7 @@ int main(void)
                 fputs("haven-inspect is started by havend and cannot be run directly\n", stderr);
                 return EXIT_FAILURE;
         }
-        struct inspection in = {.request = request,
-                                .self = json_get_string(request, "self"),
-                                .description = json_object(),
-                                .findings = json_array(),
-                                .answers = json_object(),
-                                .traffic = json_object()};
-        json_t *peers = parse_peer_descriptions(&in);
-        inspect_boot(&in);
-        inspect_programs(&in);
-        inspect_same_paths(&in);
-        inspect_network(&in);
-        inspect_open_ports(&in);
-        finish_description(&in);
-        json_t *reply = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "description", in.description,
-                                  "findings", in.findings, "answering", inspect_ping_offline_nodes(&in),
-                                  "answers", in.answers, "traffic", in.traffic, "peers", peers, "cpu_us",
-                                  used_cpu_us(RUSAGE_SELF) + used_cpu_us(RUSAGE_CHILDREN));
+        json_t *reply = json_object_get(request, "names") ? inspect_names(request) : inspect_node(request);
         FILE *to = fdopen(REPLY_FD, "w");
         bool written = to && json_dumpf(reply, to, JSON_COMPACT) == 0;
         if (to && fclose(to) != 0)

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "cluster/append.h"
 #include "config/node_overrides.h"
+#include "daemon/core/problems/problems.h"
 #include "resource/engine/group/group.h"
 
 #include <errno.h>
@@ -346,6 +347,9 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
                 request_config_sync();
                 start_config_sync_if_due();
                 api_reply_send(reply, 0, "done");
+        } else if (strcmp(r->operation, "recheck") == 0) {
+                core_problems_recheck(core);
+                api_reply_send(reply, 0, "done");
         } else if (strcmp(r->operation, "origin") == 0) {
                 text_copy(admin.origin, sizeof(admin.origin), r->about);
                 admin.origin_expires = instant_add(instant_now(), ORIGIN_LIFETIME);
@@ -353,7 +357,7 @@ void core_admin_handle_request(struct core *core, const struct request *r, struc
         } else {
                 api_reply_send(
                         reply, -EINVAL,
-                        "the operation of admin must be check, record-arbiter, listen, sync or origin");
+                        "the operation of admin must be check, record-arbiter, listen, sync, recheck or origin");
         }
 }
 

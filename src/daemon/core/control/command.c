@@ -13,6 +13,7 @@
 #include "daemon/core/control/detach.h"
 #include "daemon/core/control/outage.h"
 #include "daemon/core/group/maintenance.h"
+#include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/status/simulate.h"
@@ -325,6 +326,8 @@ void core_handle_command(void *user, const struct request *request, struct api_r
         struct core *core = user;
         int error;
 
+        if (core_missing_files_delay_command(core, request, reply))
+                return;
         switch (request->type) {
         case REQUEST_RELOAD: core_reload(core, request->duration, reply); break;
         case REQUEST_RESTART:
@@ -536,8 +539,8 @@ static const char *format_command_response(const struct core *core, const struct
         if (error == COMMAND_OK && format_deferred_response(core, request, text, size))
                 return text;
         if (error == COMMAND_ERR_OUTAGE && build_command(core, request, &command, text, size) &&
-            core_describe_outage(core, planned_predict_command(core->cluster, &command), command.node, text,
-                                 size))
+            core_describe_refusal(core, planned_predict_command(core->cluster, &command), command.node, text,
+                                  size))
                 return text;
         if (request->type == REQUEST_MAINTENANCE && error != COMMAND_OK)
                 return refused_maintenance_text(request, error, text, size);

@@ -15,6 +15,7 @@
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/clients.h"
 #include "daemon/core/problems/inspection.h"
+#include "daemon/core/problems/missing_files.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -148,7 +149,7 @@ static bool find_drill_obstacle(const struct core *core, int group, bool force, 
                          name);
         else
                 return !force &&
-                       core_describe_outage(
+                       core_describe_refusal(
                                core,
                                planned_predict_standby(core->cluster, (uint8_t)core->self,
                                                        core->settings->group[group].with | 1ULL << group),
@@ -183,6 +184,7 @@ static void end_drill(struct core *core, const char *text)
         struct failover_drill *d = core->drill;
         int group = core_group_index(core->config, d->group);
 
+        core_missing_files_expect_return(d->group);
         core->drill = NULL;
         free(d);
         if (group >= 0)

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "cluster/append.h"
+#include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
 
 #include <string.h>
@@ -32,6 +33,12 @@ const char *core_describe_node_obstacle(const struct core *core, const struct cl
                 return buffer;
         if (cause)
                 return cause;
+        int present = config_find_group(core->config, s->group[group].name),
+            index = config_find_node(core->config, s->node_name[node]);
+        if (present >= 0 && index >= 0 && is_target &&
+            core_missing_files_describe(core, core->settings->group[present].with | 1ULL << present, index,
+                                        true, buffer, CLUSTER_TEXT_SIZE))
+                return buffer;
         return (is_target || s->group[group].everywhere) &&
                                planned_verification_on_node(c, group, node) != VERIFICATION_PASSED
                        ? "its checks have not passed yet"
@@ -80,5 +87,23 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
         text_format(text, size,
                     "group %s%s would stop (%s); nothing was changed; to accept the outage, add --force",
                     g->name, more, reasons[0] ? reasons : "it has no other node");
+        return true;
+}
+
+bool core_describe_refusal(const struct core *core, struct planned_obstacle obstacle, uint8_t node,
+                           char *text, size_t size)
+{
+        uint8_t group = obstacle.groups ? (uint8_t)__builtin_ctzll(obstacle.groups) : 0;
+        uint64_t unit = core->settings->group[group].with | 1ULL << group;
+        char reason[OUTAGE_TEXT_SIZE - 150];
+
+        /* --force would also override a problem, which the operator must therefore see first. */
+        if (!obstacle.groups || obstacle.target == NODE_NONE ||
+            find_start_problem(core, core->settings, unit, obstacle.target) ||
+            !core_missing_files_describe(core, unit, obstacle.target, false, reason, sizeof(reason)))
+                return core_describe_outage(core, obstacle, node, text, size);
+        text_format(text, size,
+                    "group %s cannot move: %s; nothing was changed; to move it anyway, add --force",
+                    core->settings->group[group].name, reason);
         return true;
 }

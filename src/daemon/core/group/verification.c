@@ -3,6 +3,7 @@
 
 #include "cluster/placement/planned.h"
 #include "config/resource_type.h"
+#include "daemon/core/problems/missing_files.h"
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
 
@@ -51,6 +52,14 @@ void core_verification_on_problems(struct core *core, const struct problem_list 
         }
         for (size_t g = 0; g < core->config->group_count; g++)
                 core->started[g].verification.as_standby = (uint8_t)verification_from_masks(&masks, g);
+}
+
+static enum verification verify_standby(const struct core *core, int group)
+{
+        enum verification problems = core->started[group].verification.as_standby,
+                          files = core_missing_files_verify(core, group);
+
+        return problems > files ? problems : files;
 }
 
 /* --- On the node that runs the group --- */
@@ -160,8 +169,7 @@ void core_verification_update(struct core *core)
                 bool runs = cluster_holds_group(core->cluster, core->config->group[g].id) &&
                             !cluster_is_group_parked(core->cluster, g) &&
                             !cluster_kept_connections(core->cluster, g, (uint8_t)core->self);
-                enum verification v =
-                        runs ? verify_running_group(core, g, now) : core->started[g].verification.as_standby;
+                enum verification v = runs ? verify_running_group(core, g, now) : verify_standby(core, g);
                 verification_add_to_masks(&event.verification, g, v, runs && is_pinned(core, g));
         }
         if (!core->exiting && !planned_has_verification(core->cluster, &event.verification))

@@ -16,6 +16,7 @@
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
 #include "daemon/core/problems/clients.h"
+#include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/prerequisites.h"
@@ -438,19 +439,26 @@ static void accept_reply(struct inspector *in, json_t *reply)
         publish_description(in, json_object_get(reply, "description"));
 }
 
+json_t *core_inspection_take_reply(int *fd, int status)
+{
+        FILE *from = status == 0 && lseek(*fd, 0, SEEK_SET) == 0 ? fdopen(*fd, "r") : NULL;
+        json_t *reply = from ? json_loadf(from, 0, NULL) : NULL;
+
+        if (from) {
+                fclose(from);
+                *fd = -1;
+        }
+        cleanup_close(fd);
+        return reply;
+}
+
 static void on_inspection_exit(void *user, int status)
 {
         struct core *core = user;
         struct inspector *in = core->inspector;
-        FILE *from = status == 0 && lseek(in->reply_fd, 0, SEEK_SET) == 0 ? fdopen(in->reply_fd, "r") : NULL;
-        json_t *reply = from ? json_loadf(from, 0, NULL) : NULL;
+        json_t *reply = core_inspection_take_reply(&in->reply_fd, status);
         char text[CHILD_STATUS_TEXT_SIZE];
 
-        if (from) {
-                fclose(from);
-                in->reply_fd = -1;
-        }
-        cleanup_close(&in->reply_fd);
         in->child = NULL;
         if (reply) {
                 core_clients_evaluate(core, in->history, reply);
@@ -463,10 +471,10 @@ static void on_inspection_exit(void *user, int status)
                                  "haven-inspect has failed: %s", child_status_format(status, text));
 }
 
-static int start_inspection(struct core *core, instant now)
+int core_inspection_start_helper(struct core *core, const json_t *request,
+                                 void (*on_exit)(void *core, int status), struct child **ret_child,
+                                 int *ret_reply_fd)
 {
-        struct inspector *in = core->inspector;
-        json_auto_t *request = core_build_inspection_request(core, in->descriptions, now);
         auto_free char *text = json_dumps(request, JSON_COMPACT);
         char program[PATH_SIZE];
         const char *bus = secure_getenv(SYSTEMD_BUS_VARIABLE);
@@ -479,19 +487,19 @@ static int start_inspection(struct core *core, instant now)
         auto_close int input = error ? error : memory_file_create("request", text, strlen(text));
         if (input < 0)
                 return input;
-        in->reply_fd = memfd_create("reply", MFD_CLOEXEC);
-        if (in->reply_fd == -1)
+        *ret_reply_fd = memfd_create("reply", MFD_CLOEXEC);
+        if (*ret_reply_fd == -1)
                 return -errno;
         error = child_start(&(struct child_setup){.loop = core->loop,
                                                   .argv = (char *[]){program, NULL},
                                                   .environment = environment,
                                                   .stdin_fd = input,
-                                                  .extra_fd = in->reply_fd,
-                                                  .on_exit = on_inspection_exit,
+                                                  .extra_fd = *ret_reply_fd,
+                                                  .on_exit = on_exit,
                                                   .user = core},
-                            &in->child);
+                            ret_child);
         if (error)
-                cleanup_close(&in->reply_fd);
+                cleanup_close(ret_reply_fd);
         return error;
 }
 
@@ -522,7 +530,9 @@ static void schedule_inspection(struct core *core, const struct problem_sink *to
         if (core->exiting || !readiness_begin_if_due(&in->readiness, to))
                 return;
         in->repeat_at = INSTANT_NEVER;
-        int error = start_inspection(core, to->now);
+        json_auto_t *request = core_build_inspection_request(core, in->descriptions, to->now);
+        int error =
+                core_inspection_start_helper(core, request, on_inspection_exit, &in->child, &in->reply_fd);
         if (error)
                 readiness_record_failure(&in->readiness, to->now, &problem_inspection_failed,
                                          "cannot run haven-inspect: %s", strerror(-error));
@@ -558,7 +568,7 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
 {
         struct problem_sink about = *to;
         bool repeated = json_get_bool(finding, "repeated"), ranks_last = json_get_bool(finding, "ranks_last");
-        char cause[PROBLEM_TEXT_SIZE];
+        char cause[PROBLEM_TEXT_SIZE], remedy[PROBLEM_TEXT_SIZE];
 
         about.group = json_get_string(finding, "group");
         about.object = json_get_string(finding, "object");
@@ -585,10 +595,13 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         if (ranks_last || json_get_bool(finding, "outage"))
                 p->severity =
                         json_get_bool(finding, "outage") ? SEVERITY_SERVICE_DOWN : SEVERITY_REDUNDANCY_LOST;
+        if (type == &problem_same_path_differs && group >= 0)
+                core_missing_files_explain_problem(core, group, about.object + strlen("path "), p);
+        text_copy(remedy, sizeof(remedy), p->remedy);
         if (type->delay_s == COMPARISON_DELAY_S)
                 problem_set_remedy(p,
                                    "%s; if this is intended, add \"%s %s\" to the cluster's 'accept' setting",
-                                   type->remedy, type->code, about.object + strcspn(about.object, " ") + 1);
+                                   remedy, type->code, about.object + strcspn(about.object, " ") + 1);
         return true;
 }
 

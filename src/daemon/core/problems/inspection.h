@@ -2,6 +2,7 @@
  * and raises its findings as problems. */
 #pragma once
 
+#include "base/child/child.h"
 #include "base/json.h"
 #include "base/problem/transfer.h"
 #include "daemon/core/core.h"
@@ -16,6 +17,13 @@ void core_inspection_reset_peer(struct core *core, int node);
  * returns false if there is nothing to send. */
 bool core_inspection_write(struct core *core, int node, struct writer *w);
 void core_inspection_read(struct core *core, int node, struct reader *r);
+/* Starts haven-inspect. `on_exit` passes the descriptor to core_inspection_take_reply(). Returns 0 or a negative
+ * errno. */
+int core_inspection_start_helper(struct core *core, const json_t *request,
+                                 void (*on_exit)(void *core, int status), struct child **ret_child,
+                                 int *ret_reply_fd);
+/* Closes the descriptor. Returns the reply, or NULL if haven-inspect has failed. */
+json_t *core_inspection_take_reply(int *fd, int status);
 /* Returns the latest reply of haven-inspect, or NULL. */
 const json_t *core_inspection_reply(const struct core *core);
 bool core_inspection_node_answers_ping(const struct core *core, int node);

@@ -13,6 +13,7 @@
 #include "daemon/core/group/keep.h"
 #include "daemon/core/group/verification.h"
 #include "daemon/core/problems/inspection.h"
+#include "daemon/core/problems/missing_files.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -48,7 +49,8 @@ int core_problems_open(struct core *core)
         core->problems = p;
         p->table = problem_table_new();
         p->exchange = problem_exchange_new(randombytes_random());
-        return p->table && p->exchange ? core_inspection_open(core) : -ENOMEM;
+        return p->table && p->exchange && core_missing_files_open() == 0 ? core_inspection_open(core)
+                                                                         : -ENOMEM;
 }
 
 void core_problems_close(struct core *core)
@@ -59,6 +61,7 @@ void core_problems_close(struct core *core)
                 return;
         core->problems = NULL;
         core_inspection_close(core);
+        core_missing_files_close();
         problem_table_free(p->table);
         problem_exchange_free(p->exchange);
         problem_list_free(&p->own);
@@ -104,6 +107,8 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 if (!online || (before.boot && (before.boot != now.boot || before.core != now.core))) {
                         problem_exchange_reset_peer(p->exchange, i);
                         core_inspection_reset_peer(core, i);
+                        if (i != core->self)
+                                core_missing_files_reset_peer(i);
                 }
                 if (!online || get_node_problem_report(core, i, to->now))
                         continue;
@@ -190,6 +195,7 @@ void core_problems_update(struct core *core)
         if (core->problems->due.us == INSTANT_NEVER.us)
                 return;
         core_health_update(core);
+        core_missing_files_update(core, core->problems->recheck);
         core_verification_update(core);
 }
 

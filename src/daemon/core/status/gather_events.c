@@ -27,6 +27,7 @@
 #include "daemon/core/control/database.h"
 #include "daemon/core/group/connections.h"
 #include "daemon/core/problems/inspection.h"
+#include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
 
 #include <errno.h>
@@ -54,6 +55,7 @@ enum {
         PIGGYBACK_ADMIN, /* has no content; asks the receiver to open its port for haven-admin */
         PIGGYBACK_DESCRIPTION,
         PIGGYBACK_TRACKS_CONNECTIONS,
+        PIGGYBACK_MISSING_FILES,
         PIGGYBACK_TYPE_COUNT
 };
 
@@ -354,6 +356,7 @@ static bool write_piggyback(struct core *core, int type, int node, struct writer
         case PIGGYBACK_ADMIN: return core_admin_take_listen_request(node);
         case PIGGYBACK_PROBLEMS: return core_problems_write_report(core, node, w);
         case PIGGYBACK_DESCRIPTION: return core_inspection_write(core, node, w);
+        case PIGGYBACK_MISSING_FILES: return core_missing_files_write(node, w);
         case PIGGYBACK_TRACKS_CONNECTIONS: return core_connections_write_post(core, node, w);
         case PIGGYBACK_DATABASE_REQUEST: return core_database_write_request(node, w);
         default: return core_database_write_reply(core, node, w);
@@ -402,6 +405,7 @@ void core_piggyback_read(void *user, int node, const uint8_t *bytes, size_t n)
         case PIGGYBACK_DATABASE_REQUEST: core_database_read_request(node, &r); break;
         case PIGGYBACK_DATABASE_REPLY: core_database_read_reply(node, &r); break;
         case PIGGYBACK_DESCRIPTION: core_inspection_read(core, node, &r); break;
+        case PIGGYBACK_MISSING_FILES: core_missing_files_read(core, node, &r); break;
         case PIGGYBACK_TRACKS_CONNECTIONS: core_connections_read_post(node, &r); break;
         case PIGGYBACK_ADMIN: core_admin_open_port(core); break;
         default: break; /* Ignore a message type from a newer release of haven. */
