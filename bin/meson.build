@@ -15,6 +15,15 @@ foreach name, arguments : helpers
   haven_look_sql += name.startswith('haven-look-') ? [helper] : []
 endforeach
 
+# These run as root in an environment that they must not trust. A static program cannot have a sanitizer runtime.
+if not cc.has_link_argument('-static')
+  error('the static C library is missing; install libc6-dev or glibc-static')
+endif
+foreach name, sources : static_helpers
+  executable(name, sources, c_args: preloaded['c_args'], link_args: [preloaded['link_args'], '-static'], pie: false,
+             override_options: ['b_pie=false'], kwargs: installed)
+endforeach
+
 alias_target('demo-programs', haven, havend, haven_core, haven_alert, haven_checker, haven_guard, haven_inspect, haven_tcp)
 
 haven_probes = []

@@ -14,6 +14,7 @@ Source0:        haven-%{version}.tar.gz
 
 BuildRequires:  clang
 BuildRequires:  gcc
+BuildRequires:  glibc-static
 BuildRequires:  meson >= 0.63
 BuildRequires:  pkgconfig(expat)
 BuildRequires:  pkgconfig(gnutls)
@@ -129,6 +130,7 @@ if [ "$1" -eq 0 ]; then
 fi
 
 %posttrans
+%{_libexecdir}/haven/haven-unit refresh || :
 # "systemctl restart" would move the groups away. "haven restart" replaces havend in place.
 if [ -S /run/haven/haven.sock ]; then
     %{_sbindir}/haven restart || echo "the previous havend is still running; run 'haven restart' to complete the upgrade" >&2

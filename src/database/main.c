@@ -193,6 +193,7 @@ static void initialize_process(const char *engine)
                         read.error);
         context.settings = read.settings;
         switch_to_user(context.settings.user, engine);
+        data_unit_load_environment();
         umask(077);
         load_engine(engine);
         int r = data_state_load(&context.settings, &context.persistent);

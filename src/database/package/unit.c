@@ -3,14 +3,15 @@
 
 #include "base/child/process.h"
 #include "base/cleanup.h"
-#include "base/file.h"
 #include "base/net/socket.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "database/package/upgrade.h"
 #include "database/unit/protocol.h"
 
+#include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -22,14 +23,29 @@ static struct {
         pid_t helper;
         int control, listener, client; /* systemd runs one command of the unit at a time. */
         uint64_t ordered_at;           /* When the unanswered UNIT_START was sent, or 0. */
+        int saved_environment;
         char environment[UNIT_MESSAGE_SIZE];
-} unit = {.control = -1, .listener = -1, .client = -1};
+} unit = {.control = -1, .listener = -1, .client = -1, .saved_environment = -1};
 
-static void read_environment(void)
+static void open_saved_environment(uid_t uid)
 {
+        unit.saved_environment = open(UNIT_PATH(unit.resource, "environment"),
+                                      O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+        (void)!fchown(unit.saved_environment, uid, (gid_t)-1);
+}
+
+void data_unit_load_environment(void)
+{
+        (void)!pread(unit.saved_environment, unit.environment, sizeof(unit.environment) - 2, 0);
+}
+
+static void set_environment(const char *variables, size_t n)
+{
+        assert(n <= sizeof(unit.environment) - 2);
         memset(unit.environment, 0, sizeof(unit.environment));
-        (void)file_read(UNIT_PATH(unit.resource, "environment"), unit.environment,
-                        sizeof(unit.environment) - 2);
+        memcpy(unit.environment, variables, n);
+        (void)!pwrite(unit.saved_environment, unit.environment, n, 0);
+        (void)!ftruncate(unit.saved_environment, (off_t)n);
 }
 
 int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid)
@@ -55,7 +71,7 @@ int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid)
         unit.listener = socket_listen_unix(UNIT_PATH(unit.resource, "socket"), SOCK_SEQPACKET | SOCK_NONBLOCK,
                                            0600, 4);
         (void)!chown(UNIT_PATH(unit.resource, "socket"), uid, (gid_t)-1);
-        read_environment();
+        open_saved_environment(uid);
         return unit.listener;
 }
 
@@ -66,7 +82,8 @@ void data_unit_adopt(const struct data_context *d)
         if (send(unit.control, &order, 1, MSG_NOSIGNAL) == 1 &&
             recv(unit.control, unit.name, sizeof(unit.name) - 1, 0) == 0)
                 (void)child_wait(unit.helper);
-        read_environment();
+        if (unit.name[0] == '\0')
+                set_environment("", 0);
 }
 
 static void answer(struct data_context *d, const char *text, size_t n)
@@ -85,7 +102,8 @@ static void refuse(struct data_context *d, const char *why, const char *detail)
 
 bool data_unit_accept(struct data_context *d)
 {
-        char text[UNIT_NAME_SIZE + 8] = "", *name = text;
+        static char text[UNIT_MESSAGE_SIZE - 1];
+        char *name = text;
         int fd = accept4(unit.listener, NULL, NULL, SOCK_CLOEXEC);
 
         if (fd == -1)
@@ -93,10 +111,16 @@ bool data_unit_accept(struct data_context *d)
         cleanup_close(&unit.client);
         unit.client = fd;
         (void)socket_set_timeout(fd, span_ms(DATA_TIMEOUT_MS));
-        (void)recv(fd, text, sizeof(text) - 1, 0);
+        ssize_t n = recv(fd, text, sizeof(text) - 1, 0);
+        text[n > 0 ? n : 0] = '\0';
+        ssize_t head = (ssize_t)strlen(text) + 1;
         d->unit_request = text_index(strsep(&name, " "), (const char *[]){"ask", "run", "stop"}, 3) + 1;
         if (d->unit_request == DATA_UNIT_IDLE || name == NULL || strcmp(name, unit.name) != 0)
                 refuse(d, "haven does not run its server in this unit; see ", "haven-databases(5)");
+        if (d->unit_request == DATA_UNIT_RUN && n >= head) {
+                set_environment(text + head, (size_t)(n - head));
+                (void)send(unit.control, &(char){UNIT_RECORD_CGROUP}, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+        }
         if (d->unit_request == DATA_UNIT_STOP)
                 data_log_event(d, "stopping the server, because systemd is stopping or restarting %s",
                                unit.name);
@@ -132,10 +156,8 @@ enum data_step_result data_server_await_unit(struct data_context *d)
                 _exit(1);
         if (n > 0)
                 unit.ordered_at = 0;
-        if (d->unit_request == DATA_UNIT_RUN) {
-                read_environment();
+        if (d->unit_request == DATA_UNIT_RUN)
                 return DATA_STEP_NEXT;
-        }
         if (d->unit_request == DATA_UNIT_ASK) {
                 answer(d, "", 1);
         } else if (text[0] != '\0') {

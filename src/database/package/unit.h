@@ -6,6 +6,8 @@
 
 /* Must be called before root privileges are dropped. Returns a descriptor to poll for data_unit_accept(), or -1. */
 int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid);
+/* Reads the environment of the unit's last start. Must be called without root privileges. */
+void data_unit_load_environment(void);
 /* Takes control of the unit. Called after the engine has accepted the server. */
 void data_unit_adopt(const struct data_context *d);
 

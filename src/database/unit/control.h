@@ -7,3 +7,5 @@ struct unit_server {
 
 /* Carries out the orders on standard input (protocol.h) until haven-data exits. Returns an exit status. */
 int unit_control(const struct unit_server *server);
+/* Rewrites the drop-ins of an earlier release, which would otherwise stay until havend runs. Returns an exit status. */
+int unit_refresh(void);

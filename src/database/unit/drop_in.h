@@ -1,0 +1,36 @@
+/* haven's drop-in for the unit of a database server. A function that returns false leaves the cause in unit_output. */
+#pragma once
+
+#include "base/instant.h"
+#include "database/unit/protocol.h"
+
+#include <sys/types.h>
+
+#define SYSTEMCTL(...)                                                                                       \
+        unit_run_systemctl((char *[]){"/usr/bin/env", "systemctl", __VA_ARGS__, NULL}, span_s(60))
+
+struct drop_in {
+        char unit[UNIT_NAME_SIZE];
+        char name[UNIT_NAME_SIZE]; /* GROUP.RESOURCE */
+        char user[UNIT_NAME_SIZE];
+        bool is_ours; /* Set by drop_in_for_each(): the commands belong to this installation of haven. */
+};
+
+extern char unit_output[2048];
+
+/* Returns true if the command succeeds, or if systemd is not running. */
+bool unit_run_systemctl(char *const *argv, span limit);
+/* Returns the mode of a unit's file, or 0. A masked unit and an alias are links. Does not ask systemd, which might hang. */
+mode_t unit_file_mode(const char *unit);
+bool unit_is_postgresql(const char *unit);
+
+/* Writes the drop-in unless it is current, and makes systemd load it. */
+bool drop_in_install(const struct drop_in *d);
+/* Returns true if systemd runs the drop-in's command. unit_output then has the unit's ActiveState. */
+bool drop_in_is_effective(const struct drop_in *d);
+/* Stops the service's socket unit, and keeps it from starting while the drop-in exists. */
+bool drop_in_disable_socket(const struct drop_in *d);
+/* Returns the service and its socket unit to their package. */
+bool drop_in_remove(const struct drop_in *d);
+/* Calls `visit` for each drop-in that any release has installed. Returns true if all calls do. */
+bool drop_in_for_each(bool (*visit)(const struct drop_in *d));
