@@ -353,20 +353,37 @@ A failover ends the blocking sessions at once, and a switchover after half a sec
 
 The server runs in the systemd unit of its package: _postgresql@VERSION-NAME_ in Debian's layout, _postgresql_ or _postgresql-VERSION_ for
 data in _/var/lib/pgsql_, and _mariadb_, _mysql_ or _mysqld_ for the *datadir* of the default option file. haven's drop-in
-_/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop* and *Restart*. The unit's other settings apply,
-as do *MYSQLD_OPTS* and Debian's file _environment_. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
+_/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop*, *Restart*, the stop signals and, for
+PostgreSQL, *KillMode*. Its commands run as the server's user. The unit's other settings apply, as do *MYSQLD_OPTS* and Debian's file
+_environment_. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
 
 *systemctl stop* or *restart* demotes a primary first, and a replica takes over. That is no failure, and begins no incident. haven then
 starts the server again, a replica only after the package manager has exited. *systemctl start* starts the server only if haven would, and
 returns before the server accepts connections. In maintenance mode, a stopped server stays down until *systemctl start*, and a former
 primary is read-only: its group is *blocked* until maintenance ends. The unit may be enabled or disabled.
 
+A commit that waits for its replica fails when the unit stops, even if havend is dead or hung. Do not send SIGINT to PostgreSQL's backends,
+as *systemctl kill --signal=INT* does: like a cancel request, that signal ends the wait and reports success.
+
 haven stops _mariadb.socket_, which would hold the server's port, and keeps it from starting while the drop-in exists.
 
-To use the unit without haven, stop havend, delete the drop-in, and run *systemctl daemon-reload*. Purging haven's package does the same.
+To use the unit without haven, stop havend, delete the drop-in, and run *systemctl daemon-reload*. Nothing then keeps a MariaDB or MySQL
+replica from accepting writes.
 
 Without such a unit, or if the unit is masked, haven starts the server directly. Output that does not go to _/var/log_ is kept beside the
 replication state, in two files of up to 10 MB.
+
+## Removal of haven
+
+Removing haven's package, or *make uninstall*, stops the servers and returns their units. It starts no server, and prints the remaining
+steps. A database accepts writes afterwards only if this node was the primary and no other node was synchronous, so remove haven from one
+node at a time. A node does not know of an *--accept-loss* that was given while it was offline.
+
+Any other copy stays read-only. PostgreSQL keeps _standby.signal_. MariaDB and MySQL get options in _zz-haven.cnf_, or at the end of
+_my.cnf_ if that file does not end with *!includedir*. If haven started one of these two directly, the removal only prints a warning.
+
+PostgreSQL loses haven's replication slots. Your settings apply again, except those that would make the last primary read-only, make it wait
+for a replica, or promote a replica. haven's accounts and marker files stay, so that haven can be installed again.
 
 ## Mounts
 

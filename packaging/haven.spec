@@ -119,14 +119,14 @@ if [ "$1" -eq 0 ] && [ -e /run/haven/detached ]; then
     exit 1
 fi
 %systemd_preun havend.service
+if [ "$1" -eq 0 ]; then
+    %{_libexecdir}/haven/haven-standalone
+fi
 
 %postun
 %systemd_postun havend.service
 if [ "$1" -eq 0 ]; then
     nft delete table inet haven 2>/dev/null || :
-    # Return the units of the database servers to their packages.
-    rm -f /etc/systemd/system/*.service.d/zz-haven.conf
-    systemctl daemon-reload 2>/dev/null || :
 fi
 
 %posttrans

@@ -227,6 +227,27 @@ static void update_primary_epoch(struct data_context *d)
         d->observed.left_on_request = d->persistent.left && epoch_equal(requested, d->persistent.led);
 }
 
+/* Records whether the data may accept writes after haven's removal (standalone/main.c). Another node enters the
+ * synchronous set only after this primary has reported it complete (K1), or has served as its source (K14). */
+static void update_sole_copy(struct data_context *d)
+{
+        const struct data_desired_state *w = &d->desired;
+        bool was_sole = d->persistent.sole_copy, is_source = false;
+
+        if (!d->has_desired || d->settings.disk[0] != '\0')
+                return;
+        for (uint8_t i = 0; i < DATA_NODES_MAX && d->observed.settled; i++)
+                is_source |= d->observed.replica[i].stream != DATA_STREAM_DISCONNECTED;
+        if (w->set != UINT64_C(1) << d->settings.self || w->wait != 0 || is_source)
+                d->persistent.sole_copy = false;
+        else if (w->goal == DATA_GOAL_PRIMARY && epoch_equal(w->epoch, d->observed.epoch))
+                d->persistent.sole_copy = true;
+        if (d->persistent.sole_copy != was_sole && data_state_save(&d->settings, &d->persistent) != 0)
+                d->persistent.sole_copy = true;
+        if (d->persistent.sole_copy)
+                d->observed.complete = 0;
+}
+
 /* Returns true if the cluster has not yet recorded whose data the group uses, or has decided to start with an
  * empty database. */
 static bool may_cluster_start_without_data(const struct data_context *d)
@@ -543,6 +564,7 @@ uint32_t data_run_iteration(struct data_context *d)
         validate_local_data(d);
         data_mounts_inspect(d);
         update_data_marker_file(d);
+        update_sole_copy(d);
         data_upgrade_inspect(d);
         warn_if_state_is_unwritable(d);
         /* If the role has changed or the replica has caught up, report that now. Other nodes are waiting for

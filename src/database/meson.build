@@ -93,3 +93,4 @@ helpers += {'haven-drbd': {
 }}
 
 subdir('unit')
+subdir('standalone')

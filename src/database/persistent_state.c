@@ -68,6 +68,8 @@ static bool map_state(struct json_map map, struct data_persistent_state *state)
         JSON_MAP_BOOL(map, "left", state->left);
         (void)map_epoch(map, "choice", &state->choice); /* Earlier releases do not write it. */
         JSON_MAP_BOOL(map, "restored", state->restored);
+        if (json_map_optional(map, state->sole_copy))
+                JSON_MAP_BOOL(map, "sole_copy", state->sole_copy);
         JSON_MAP_OPTIONAL_TEXT(map, "mount", state->mount);
         JSON_MAP_TEXT(map, "note", state->note);
         return valid;
@@ -122,6 +124,23 @@ int data_state_load(const struct data_settings *s, struct data_persistent_state 
         else
                 *ret_memory = m;
         return r;
+}
+
+int data_state_identify(const char *path, struct data_settings *ret_settings)
+{
+        json_auto_t *json = NULL;
+        int r = load_json_file(path, &json);
+
+        if (json == NULL)
+                return r != 0 ? r : -ENOENT;
+        struct json_map map = json_map_reader(json);
+        ret_settings->self = 0;
+        JSON_MAP_TEXT(map, "cluster", ret_settings->cluster);
+        JSON_MAP_TEXT(map, "group", ret_settings->group);
+        JSON_MAP_TEXT(map, "resource", ret_settings->resource);
+        JSON_MAP_TEXT(map, "node", ret_settings->node[0].name);
+        JSON_MAP_TEXT(map, "data", ret_settings->data);
+        return text_copy(ret_settings->memory, sizeof(ret_settings->memory), path) ? 0 : -ENAMETOOLONG;
 }
 
 /* Returns true if the subdirectory `called` (GROUP.NAME) has the state file for s->data. The database user

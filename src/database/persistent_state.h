@@ -36,6 +36,9 @@ struct data_persistent_state {
         /* The operator's choice from which the local data derives (desired.choice, keep_data.h). */
         struct epoch choice;
         bool restored; /* `haven database adopt` has begun, and the cluster has not started with the data yet. */
+        /* This node was the primary without a synchronous replica, and has waited for none since. No other node can then
+         * be promoted, unless an operator accepts a loss. */
+        bool sole_copy;
         char mount[DATA_PATH_SIZE];       /* The mount point that held verified data; "" for the root. */
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
@@ -45,6 +48,9 @@ char *data_state_path(const struct data_settings *s, const char *name, char *to,
 /* Reads the state file. A missing file yields an empty state. Returns 0 or a negative errno; -EBADMSG means
  * that the file is damaged or belongs to another cluster, group, resource or node. */
 int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory);
+/* Sets the members of `ret_settings` that data_state_load() and data_marker_validate() need, from the state file at
+ * `path`. Returns 0 or a negative errno. */
+int data_state_identify(const char *path, struct data_settings *ret_settings);
 /* Finds the resource of group s->group whose state file names the data directory s->data. s->resource is
  * ignored. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
  * matches. Does not access the data, whose disk may hang. */

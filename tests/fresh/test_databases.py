@@ -5,7 +5,9 @@ import json
 import pytest
 
 import databases
+import unit_stops
 from lab import now, wait_for
+from lab.watched import quiet_for
 
 ADDRESS = "192.168.0.111"
 AVAILABLE = ["mariadb-backup", "mariadb-server", "postgresql"]
@@ -25,7 +27,7 @@ INTERRUPTING = ["restart", "try-restart", "stop", "disable --now"]
 
 class PostgreSQL:
     name, packages, program, client = "postgresql", "postgresql", "postgres", {}
-    umbrella = "postgresql"
+    umbrella, user, earlier_signal = "postgresql", "postgres", "SIGINT"
     harmless, interrupting = ["reload", "reload-or-restart"], []
     configure = """pg_conftool set listen_addresses '*'
         echo host all all 192.168.0.0/24 trust >>$(echo /etc/postgresql/*/main/pg_hba.conf)"""
@@ -41,6 +43,7 @@ class PostgreSQL:
 class MariaDB:
     name, packages, program, client = "mariadb", "mariadb-server mariadb-backup", "mariadbd", {"user": "app"}
     umbrella = unit = "mariadb"
+    user, earlier_signal = "mysql", "SIGTERM"
     harmless, interrupting = [], ["reload-or-restart"]  # The unit has no reload.
     configure = "true"
     query = 'mariadb -Ne "%s"'
@@ -115,6 +118,28 @@ class Site:
     def type(self, node, command):
         self.replace_server(node, command, lambda: node.sh(command, timeout=900))
 
+    def host_pid(self, node):
+        """The server's main process, with the host's process ID."""
+        parents = {pid: process[0] for pid, process in node.processes().items() if process[1] == self.engine.program}
+        return next(pid for pid, parent in parents.items() if parent not in parents)
+
+    def abandon_primary(self):
+        """Kills havend on the primary, and returns that node when the replica has taken over."""
+        replica, primary = self.in_turn()
+        primary.sh(unit_stops.KEEP_HAVEND_DOWN)
+        wait_for(lambda: self.group(replica).get("node") == replica.name and self.group(replica)["state"] == "started", 120, self.story, 1)
+        self.writer.wait_commit(timeout=120)
+        return primary
+
+    def start_without_haven(self, node):
+        """Returns whether the server accepts a write of its administrator."""
+        assert "haven" not in node.sh("systemctl cat %s; ls /etc/systemd/system/*.socket.d || true" % self.engine.unit).stdout
+        node.sh("systemctl start " + self.engine.unit)
+        assert self.server(node)
+        done = node.sh(self.engine.query % ("insert into %s values (-1)" % self.engine.table), check=False, timeout=60)
+        assert done.returncode == 0 or "read only" in done.stderr.lower().replace("-", " "), done
+        return done.returncode == 0
+
     def data_files(self):
         """A full copy changes these."""
         return [node.sh("stat -c '%i %w' " + self.engine.first_file).stdout for node in self.nodes]
@@ -176,3 +201,58 @@ def test_upgrade_reboot_and_purge(site, debian):
         node.sh("systemctl start " + engine.unit)
         assert site.server(node)
     assert int(node.sh(engine.query % ("select count(*) from " + engine.table)).stdout) >= len(site.writer.acks())
+
+
+def test_stop_and_reboot_complete_no_waiting_commit(site, debian):
+    """The servers were started under the drop-in of release 0.5.0, and haven is upgraded while havend is dead."""
+    engine = site.engine
+    debian.publish_updates("haven")
+    for command in "systemctl stop --no-block " + engine.umbrella, "reboot":
+        node = site.abandon_primary()
+        running, boots = site.server(node), node.boots
+        node.sh(unit_stops.EARLIER_DROP_IN.format(unit=engine.unit + ".service", signal=engine.earlier_signal))
+        # The package would start havend.
+        node.sh("""printf '#!/bin/sh\\nexit 101\\n' | install /dev/stdin /usr/sbin/policy-rc.d; rm -f /run/haven/haven.sock
+                   apt-get update; NEEDRESTART_SUSPEND=1 apt-get install -y --reinstall haven; rm /usr/sbin/policy-rc.d""")
+        assert site.server(node) == running
+        commits = unit_stops.WaitingCommits(site.writer, "192.168.0." + node.name[-1])
+        with unit_stops.signals_delayed(site.host_pid(node)):
+            node.sh(command, check=False)
+            quiet_for(5)
+        commits.assert_all_fail()
+        node.wait_up(boots + (command == "reboot"), 240)
+        node.sh("systemctl start havend")
+        site.wait_redundant()
+    databases.check([site.writer])
+
+
+def test_root_gets_no_variable_of_the_account(site):
+    engine, replica = site.engine, next(site.in_turn())
+    replica.sh(unit_stops.PLANT_MARKER.format(unit=engine.unit + ".service", user=engine.user))
+    site.type(replica, "systemctl restart " + engine.unit)
+    assert replica.sh(unit_stops.MARKED_ROOT_PROCESSES).stdout == ""
+    replica.sh("test -s /run/marker/loader/process." + site.server(replica)[1])
+
+
+def test_removal_reinstallation_and_purge(site):
+    engine, (replica, primary) = site.engine, site.in_turn()
+    assert "stays read-only" in replica.sh("apt-get remove -y haven").stdout
+    assert not site.start_without_haven(replica)
+    site.writer.wait_commit(timeout=120)
+    assert "was the last primary" in primary.sh("apt-get remove -y haven").stdout
+    assert site.start_without_haven(primary)
+
+    for node in replica, primary:
+        node.sh("apt-get install -y haven; systemctl start havend")
+    site.wait_redundant()
+    assert replica.sh(engine.query % ("select count(*) from %s where number = -1" % engine.table)).stdout.strip() == "1"
+
+    replica, primary = site.in_turn()
+    for node in primary, replica:  # The primary switches over.
+        site.writer.wait_commit(timeout=120)
+        node.sh("apt-get purge -y haven")
+    assert site.start_without_haven(replica)
+    primary.reboot()
+    assert not site.start_without_haven(primary)
+    assert int(replica.sh(engine.query % ("select count(*) from " + engine.table)).stdout) > len(site.writer.acks())
+    assert "haven" not in replica.sh("ls %s/pg_replslot || true" % engine.data).stdout

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -231,6 +232,31 @@ void pg_conf_read(struct pg_conf *conf, const char *file, const char *data)
                         pg_conf_is_role_parameter(e->name) ||
                         (conf->legacy && text_index(e->name, legacy_names, ARRAY_SIZE(legacy_names)) >= 0);
         }
+}
+
+static bool is_obsolete_line(const struct pg_conf *conf, const char *path, unsigned int line)
+{
+        for (size_t i = 0; i < conf->count; i++)
+                if (conf->entry[i].obsolete && conf->entry[i].line == line &&
+                    strcmp(conf->entry[i].file, path) == 0)
+                        return true;
+        return false;
+}
+
+int pg_conf_remove_obsolete(const struct pg_conf *conf, const char *data)
+{
+        const char *path = PATH_FORMAT("%s/" PG_AUTO_CONF_FILE, data);
+        auto_free char *old = pg_conf_load_text(path), *new = NULL;
+        char *at = old, *line;
+        size_t size;
+
+        if (old == NULL)
+                return errno == ENOENT ? 0 : -errno;
+        FILE *to = memory_stream_open(&new, &size);
+        for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
+                if (!is_obsolete_line(conf, path, number))
+                        fprintf(to, "%s%s", line, at == NULL ? "" : "\n");
+        return fclose(to) == 0 ? pg_conf_write_if_changed(path, new) : -ENOMEM;
 }
 
 void pg_conf_read_variables(struct pg_conf *conf, const char *file)

@@ -33,6 +33,8 @@ struct pg_conf {
 /* Reads the configuration file `file`, and postgresql.auto.conf in the directory `data`. Replaces the
  * contents of `conf`, which must be zeroed before the first call. */
 void pg_conf_read(struct pg_conf *conf, const char *file, const char *data);
+/* Removes the obsolete entries from postgresql.auto.conf. Returns the result of pg_conf_write_if_changed(). */
+int pg_conf_remove_obsolete(const struct pg_conf *conf, const char *data);
 /* Like pg_conf_read(), for a file of environment variables in the same syntax. */
 void pg_conf_read_variables(struct pg_conf *conf, const char *file);
 void pg_conf_free(struct pg_conf *conf);

@@ -387,32 +387,12 @@ bool pg_write_replication_conf(struct data_context *d)
         return save_memory_stream(d, &t, PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE)) >= 0;
 }
 
-static bool is_obsolete_line(const struct pg_conf *conf, const char *path, unsigned int line)
-{
-        for (size_t i = 0; i < conf->count; i++)
-                if (conf->entry[i].obsolete && conf->entry[i].line == line &&
-                    strcmp(conf->entry[i].file, path) == 0)
-                        return true;
-        return false;
-}
-
 static bool remove_obsolete_settings(struct data_context *d)
 {
-        const struct pg_conf *conf = &pg_get_engine(d)->files.conf;
-        char path[PG_PATH_SIZE], *old = pg_conf_load_text(pg_data_path(d, PG_AUTO_CONF_FILE, path)),
-                                 *at = old, *line;
-        struct memory_stream t;
+        int r = pg_conf_remove_obsolete(&pg_get_engine(d)->files.conf, d->settings.data);
 
-        if (old == NULL && errno == ENOENT)
-                return true;
-        if (old == NULL)
-                return data_fail(d, "cannot read %s: %s", path, data_error_text(errno));
-        FILE *to = open_memory_stream(&t);
-        for (unsigned int number = 1; (line = strsep(&at, "\n")) != NULL; number++)
-                if (!is_obsolete_line(conf, path, number))
-                        fprintf(to, "%s%s", line, at == NULL ? "" : "\n");
-        free(old);
-        return save_memory_stream(d, &t, path) >= 0;
+        return r >= 0 || data_fail(d, "cannot update %s/" PG_AUTO_CONF_FILE ": %s", d->settings.data,
+                                   data_error_text(-r));
 }
 
 static void report_legacy_setting(struct data_context *d, const char *name)

@@ -124,6 +124,29 @@ static void test_recorded_mount_point_applies_only_to_its_data_directory(void **
         assert_string_equal(loaded.mount, "");
 }
 
+static void test_recorded_sole_copy_is_read_without_a_configuration(void **state)
+{
+        static const char recorded[] =
+                "{\n \"cluster\": \"lab\",\n \"group\": \"g\",\n \"resource\": \"r\",\n \"node\": \"alpha\",\n"
+                " \"data\": \"/srv/db/main\",\n \"epoch\": \"3.4\",\n \"serial\": 5,\n \"unproven\": false,\n"
+                " \"seen_out\": false,\n \"followed\": \"\",\n \"led\": \"3.4\",\n \"left\": true,\n"
+                " \"choice\": \"0.0\",\n \"restored\": false,\n \"sole_copy\": true,\n \"note\": \"\"\n}";
+        static struct data_settings settings;
+        struct data_persistent_state loaded;
+
+        assert_int_equal(file_replace(s.memory, recorded, strlen(recorded), 0600), 0);
+        assert_int_equal(data_state_identify(s.memory, &settings), 0);
+        assert_string_equal(settings.data, "/srv/db/main");
+        assert_int_equal(data_state_load(&settings, &loaded), 0);
+        assert_true(loaded.sole_copy);
+        assert_int_equal(data_state_save(&settings, &loaded), 0);
+        assert_true(file_has_content(s.memory, recorded, strlen(recorded)));
+
+        load_recorded_state("", &loaded); /* as earlier releases write it */
+        assert_false(loaded.sole_copy);
+        assert_int_equal(data_state_identify("/nonexistent", &settings), -ENOENT);
+}
+
 static void test_data_from_before_a_choice_must_be_kept(void **state)
 {
         static struct data_context d;
@@ -202,7 +225,9 @@ int main(void)
                 cmocka_unit_test(test_state_follows_the_replica_lifecycle),
                 cmocka_unit_test(test_data_from_before_a_choice_must_be_kept),
                 cmocka_unit_test(test_recorded_mount_point_applies_only_to_its_data_directory),
-                cmocka_unit_test(test_damaged_state_is_detected), cmocka_unit_test(test_another_name)};
+                cmocka_unit_test(test_recorded_sole_copy_is_read_without_a_configuration),
+                cmocka_unit_test(test_damaged_state_is_detected),
+                cmocka_unit_test(test_another_name)};
 
         return cmocka_run_group_tests(tests, begin, end);
 }
