@@ -92,12 +92,11 @@ PACKAGES = {
 class Site:
     """A running cluster with default settings, under write load. With `running`, haven finds alpha's unit active."""
 
-    def __init__(self, lab, servers, engine, running=False, settings="", **more):
+    def __init__(self, lab, servers, engine, running=False, **more):
         lacking = databases_haven.missing(engine) or (engine == "mariadb" and not MARIADB_PACKAGE and "tests/mariadb-plugins has not run")
         if lacking:
             pytest.skip(lacking)
         install, self.unit, resource = PACKAGES[engine]
-        resource = resource.rstrip().removesuffix("}") + " %s }" % settings
         self.engine, self.drop_in = engine, "/etc/systemd/system/%s.d/zz-haven.conf" % self.unit
         os.chmod(lab.directory, 0o755)
         witness = Witness(lab)

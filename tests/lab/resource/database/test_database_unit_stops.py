@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+import databases
 import unit_stops
 from databases_haven import ALL_ENGINES, GROUP
 from lab import wait_for
@@ -77,18 +78,23 @@ def test_stop_timeout_with_hung_haven_data_completes_no_commit(lab, servers, eng
 
 
 def test_stop_completes_no_commit_while_havend_runs(lab, servers, engine):
-    """In strict mode, commits wait for as long as the replica is away. A masked unit puts the server into havend's cgroup."""
-    s = Site(lab, servers, engine, settings="synchronous-strict = yes")
-    s.c["beta"].stop()
-    for command in ["systemctl restart UNIT", "systemctl mask --now UNIT", "systemctl kill havend", "systemctl restart havend"]:
-        s.c.wait_group(GROUP, "alpha", names=["alpha"], timeout=120)
-        running = s.servers("alpha")
-        commits = unit_stops.WaitingCommits(s.writer, s.c.machine("alpha").address["front"])
-        s.sh("alpha", command + ("; systemctl restart havend" if "mask" in command else ""))
-        commits.assert_all_fail()
-        wait_for(lambda: s.servers("alpha") not in ([], running), 120, "alpha has a new server", 0.3)
-    s.c["beta"].start()
-    s.wait_redundant()
+    """The long failure timeout keeps the unreachable replica synchronous. A masked unit puts the server into havend's cgroup."""
+    s = Site(lab, servers, engine, timing={"dead": "30s"})
+    for command in ["kill -9 $(pidof haven-data); systemctl restart --no-block UNIT", "systemctl stop --no-block UNIT",
+                    "systemctl kill havend"]:
+        for name in [] if "UNIT" in command else reversed(s.roles()):
+            s.sh(name, "systemctl stop havend; systemctl mask UNIT; systemctl start havend")
+            s.wait_redundant()
+        primary = s.roles()[0]
+        running = s.servers(primary)
+        assert s.runs_in_unit(primary) == ("UNIT" in command)
+        with lab.replication_held(s.c.machine(primary)):
+            commits = unit_stops.WaitingCommits(s.writer, s.c.address)
+            stop_slow_server(s, primary, command)
+            commits.assert_all_fail()
+        wait_for(lambda: s.servers(primary) not in ([], running), 120, "the node has a new server", 0.3)
+        s.wait_redundant()
+    databases.check([s.writer])
 
 
 def test_root_gets_no_variable_of_the_account(lab, servers, engine):
