@@ -23,8 +23,9 @@ printf 'MARK=1\\nLD_DEBUG=files\\nLD_DEBUG_OUTPUT=/run/marker/loader/process\\n'
     setpriv --reuid {user} tee /run/marker/variables >/dev/null"""
 MARKED_ROOT_PROCESSES = "find /run/marker/loader -type f -user root | xargs -r grep -l /haven || true"
 # The drop-in of release 0.5.0
-EARLIER_DROP_IN = """sed -i -e 's,[^ =-]*/haven-unit-env ,,' -e 's/^ExecCondition=/&+/' -e '/^KillMode=/d' -e '/^RestartKillSignal=/d' \\
-    -e 's/^KillSignal=.*/KillSignal={signal}/' /etc/systemd/system/{unit}.d/zz-haven.conf; systemctl daemon-reload"""
+EARLIER_DROP_IN = """sed -i -e 's,[^ =-]*/haven-unit-env ,,' -e 's/^ExecCondition=+*/ExecCondition=+/' -e '/^KillMode=/d' \\
+    -e '/^RestartKillSignal=/d' -e 's/^KillSignal=.*/KillSignal={signal}/' \\
+    /etc/systemd/system/{unit}.d/zz-haven.conf; systemctl daemon-reload"""
 
 
 class WaitingCommits:
