@@ -84,8 +84,8 @@ class Plan:
         self.add_pytest("debian-12/", [*UNMODIFIED, YEAR], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", UNMODIFIED, HAVEN_DEBIAN="trixie")
         quick = [name for name in read_list("tests/quick.txt") if name.startswith("lab/")]
-        self.add_pytest("sanitized/", [*quick, "lab/explore"], NOT_SANITIZED, ("build-clang-lab",),
-                        HAVEN_BUILD=os.path.abspath(CLANG))
+        self.add_pytest("sanitized/", [*quick, "lab/explore", "lab/resource/test_reconfiguration.py"], NOT_SANITIZED,
+                        ("build-clang-lab",), HAVEN_BUILD=os.path.abspath(CLANG))
         self.add_meson(PLAIN, lambda suites: True)
         self.add_meson(CLANG, lambda suites: True)
         self.add_linters()

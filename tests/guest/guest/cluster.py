@@ -39,6 +39,9 @@ class GuestNode(Node):
     def running(self):
         return self.machine.powered and self.started == self.machine.boots
 
+    def pid(self, role):
+        return int(self.machine.run("pidof -s " + {"supervisor": "havend", "core": "haven-core"}.get(role, role)).stdout)
+
     def kill(self, role, number="KILL"):
         self.machine.run("kill -%s $(pidof %s)" % (number, {"supervisor": "havend", "core": "haven-core"}.get(role, role)), check=False)
 
