@@ -30,13 +30,28 @@ Without a *timeout* setting, a correct response within 10s is a success. If resp
 reports the warning *check-slow*. This does not apply to *icmp* and *trap* checks, or in a *watch*.
 
 A long probe also counts for the probes that were skipped during it, so a hung service is down after 10s to 12s with the default *interval*
-and *fall*. A second attempt must fail too, so one stuck request is not enough. After such a sudden hang, a *service* or *process* is
-killed if it does not stop within 2s. One without *warm = yes* gets its whole *stop-timeout* if you have raised that, or if it follows a
-file system in the group.
+and *fall*. A second attempt must fail too, so one stuck request is not enough.
 
 A check _stalls_ when a probe of a service that was prompt has waited as long as *fall* timeouts would take, by default 5s. haven then
 switches to a running alternative that still responds: another server of the *pool*, or another node for a check with *everywhere*, a check
 of a *node* without *penalty*, or a check of an *everywhere* group. An *anycast* address is then withdrawn.
+
+## Hung programs
+
+When a group's check stalls, haven examines the processes and sockets of the group's *service* and *process* resources. If the check then
+goes down, the hung program is killed unless it stops within 2s. Every other program keeps its *stop-timeout*.
+
+- haven begins with the program that listens on the check's port or *socket*. That program is hung if it is suspended, or if it is not
+  waiting for another server.
+- A program such as a proxy can be waiting for a back end in the group. haven then examines the back end instead, provided that the back end
+  leaves requests unread, or has been silent since it received two or more over TCP.
+- Unless that leads to a suspended program, the hung programs are those whose processes are all suspended, if there are any.
+
+Otherwise no program loses its *stop-timeout*. That is the case if the program might be waiting for a server outside the group, if the port
+is forwarded into a container, or with a *command* check. To inspect the programs of other users, havend needs CAP_SYS_PTRACE.
+
+Even a hung program keeps its *stop-timeout* if you have raised that, or if the program follows a file system in the group. This does not
+apply with *warm = yes*. The event *program-killed* names each program that is killed, after a hang or in any other stop.
 
 ## Maintenance and restarts
 

@@ -286,6 +286,9 @@ A process that must not outlive a lock can send { *confine*: "@_NAME_" } on a se
 lock, whose processes it kills before the lock passes on. Root can name a group instead. The response is { ok, confine }, with *error* after
 a failure. *haven lock* and *haven run* send this request if they cannot create a cgroup themselves.
 
+After these commands have killed a job, they send { *killed*: "@_NAME_ _PROGRAM_" } on a separate connection, and havend logs the event
+*program-killed*. Root can name a group instead of @_NAME_.
+
 A lock expires unless havend keeps renewing it. The expiry time is published only in shared memory, from which *haven_lock()* of libhaven
 reads it. If havend hangs, a program that uses only the socket might continue after its lock has expired, so it should send *token* with
 each write; see _applications.md_.

@@ -366,6 +366,9 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @notice: A resource reports something that does not change the state of its group, for
          * example that a virtual IP was verified or that a service was started outside haven. */
         [CODE_RESOURCE_NOTICE] = "resource-notice",
+        /* Manual: @event program-killed: haven has killed a resource's program or a job, or systemd has killed a
+         * service that haven was stopping. The text names the program and the reason. */
+        [CODE_PROGRAM_KILLED] = "program-killed",
         /* Manual: @node: No heartbeat has arrived from the node since havend started on this node. Remedy:
          * Start havend on the node, or check the network. */
         [CODE_NODE_NEVER_SEEN] = "node-never-seen",

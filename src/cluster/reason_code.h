@@ -133,6 +133,7 @@ enum reason_code {
         CODE_SERVER_UNDRAINED,
         CODE_CONNECTIONS_RESET,
         CODE_RESOURCE_NOTICE,
+        CODE_PROGRAM_KILLED,
         /* Node states, in addition to the codes above. */
         CODE_NODE_NEVER_SEEN,
         CODE_NODE_OFF,

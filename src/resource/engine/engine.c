@@ -542,23 +542,6 @@ bool engine_is_restarting(const struct engine *e, int group)
         return g->was_fully_started && (g->recovering || g->reloading);
 }
 
-/* A program on a disk of the group might be a database, whose crash recovery takes longer than its stop. A raised
- * timeout says the same of any program. A warm one holds no exclusive data. */
-void engine_on_hang(struct engine *e, int group)
-{
-        const struct resource_group *g = engine_group(e, group);
-        bool is_on_disk = false;
-
-        for (size_t i = 0; i < g->count; i++) {
-                const struct config_resource *c = &g->resource[i]->config;
-                bool needs_time = is_on_disk || c->stop_timeout.us > span_s(60).us;
-                if ((c->kind == RESOURCE_SERVICE || c->kind == RESOURCE_PROCESS) && (c->warm || !needs_time))
-                        g->resource[i]->hung_at = instant_now();
-                is_on_disk |= c->kind == RESOURCE_FILESYSTEM ||
-                              (c->kind == RESOURCE_OCF && config_ocf_manages_disk(c->ocf.agent));
-        }
-}
-
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at)
 {
         const struct resource_group *g = engine_group(e, group);

@@ -19,6 +19,7 @@
 
 struct engine;
 struct director;
+struct hang_target;
 struct replica_view;
 struct problem_sink;
 struct replication_instructions; /* Defined in cluster/cluster.h. */
@@ -74,6 +75,7 @@ enum engine_report_type {
         /* There is a new report about this node's copy of the replicated data; engine_get_replica_view()
          * returns it. */
         ENGINE_REPLICA_STATUS,
+        ENGINE_KILLED, /* For the event log only: a program was killed. The callback must not call the engine. */
         ENGINE_INFO, /* An informational event, such as a verified address; the state is unchanged. */
 };
 
@@ -216,8 +218,11 @@ uint32_t engine_kept_connections(struct engine *e, int group);
  * engine restarts the group's services, if it has any and a restart is left. Otherwise the engine reports
  * ENGINE_FAILED, or with `keep` leaves the group running and returns true. */
 bool engine_on_check_failed(struct engine *e, int group, const char *text, bool restart, bool keep);
-/* Reports that the group's service has stopped responding, which shortens the stop of its programs that follows. */
-void engine_on_hang(struct engine *e, int group);
+/* Reports whether the group's check number `check` has stalled. If so, `target` is the check's server, and the
+ * engine looks for the hung program. Otherwise `target` is NULL. The call is idempotent. */
+void engine_set_check_stalled(struct engine *e, int group, int check, const struct hang_target *target);
+/* Reports that the stalled check is down. That shortens the stop of the hung program, if one has been found. */
+void engine_on_hang(struct engine *e, int group, int check);
 /* Returns whether an administrator's restart of a resource explains why a check has not passed since `passed_at`.
  * After the restart, the resource has its start timeout to become ready. */
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at);

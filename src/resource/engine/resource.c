@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #define DEFAULT_PROBE_TIMEOUT span_s(10) /* The probe timeout if the configuration sets none. */
+#define HUNG_STOP_TIMEOUT     span_s(2)
 
 static const char *const state_names[] = {
         [RESOURCE_UNKNOWN] = "unknown",   [RESOURCE_PROBING] = "unknown",    [RESOURCE_STOPPED] = "stopped",
@@ -274,7 +275,7 @@ void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)
         r->epoch = epoch;
         r->probe = probe;
         r->needs_repair = false;
-        r->hung_at = INSTANT_LONG_AGO;
+        r->hung_checks = 0;
         enter_state(r, RESOURCE_STARTING, r->config.start_timeout);
         r->ops->start(r);
 }
@@ -282,9 +283,7 @@ void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)
 /* A hung program rarely exits when asked. */
 static span choose_stop_timeout(const struct resource *r)
 {
-        bool is_hung = r->hung_at.us && span_between(r->hung_at, instant_now()).us < span_s(15).us;
-
-        return is_hung ? span_min(r->config.stop_timeout, span_s(2)) : r->config.stop_timeout;
+        return r->hung_checks ? span_min(r->config.stop_timeout, HUNG_STOP_TIMEOUT) : r->config.stop_timeout;
 }
 
 void resource_stop(struct resource *r)
@@ -352,7 +351,7 @@ report_event(struct resource *r, enum resource_event event, const char *separato
                 if (r->less_preferred == (event == RESOURCE_EV_PREFERENCE_LOWERED))
                         return;
                 r->less_preferred = event == RESOURCE_EV_PREFERENCE_LOWERED;
-        } else if (event != RESOURCE_EV_INFO && event != RESOURCE_EV_REPLICA_STATUS) {
+        } else if (event == RESOURCE_EV_STRAY || event == RESOURCE_EV_STRAY_GONE) {
                 r->stray = event == RESOURCE_EV_STRAY;
                 text_format(r->text, sizeof(r->text), "%s%s", r->stray ? text : "",
                             r->stray ? " (started outside of haven)" : "");
@@ -380,4 +379,21 @@ void resource_report_phrase(struct resource *r, enum resource_event event, const
         va_start(args, format);
         report_event(r, event, " ", format, args);
         va_end(args);
+}
+
+void resource_report_kill(struct resource *r, const char *what, const char *why)
+{
+        if (what)
+                resource_report(r, RESOURCE_EV_KILLED, "haven has killed %s, because %s", what, why);
+        else
+                resource_report_phrase(r, RESOURCE_EV_KILLED, "was killed, because %s", why);
+}
+
+void resource_report_stop_timeout_kill(struct resource *r)
+{
+        char why[96], time[SPAN_TEXT_SIZE];
+
+        text_format(why, sizeof(why), "it is hung, and did not stop within %s",
+                    span_format(choose_stop_timeout(r), time));
+        resource_report_kill(r, NULL, r->hung_checks ? why : "it did not stop within its stop-timeout");
 }

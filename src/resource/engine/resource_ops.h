@@ -59,6 +59,7 @@ enum resource_event {
         RESOURCE_EV_STRAY,
         RESOURCE_EV_STRAY_GONE,
         RESOURCE_EV_INFO,
+        RESOURCE_EV_KILLED, /* See resource_report_kill(). */
         /* The helper haven-data has reported the state of this node's replica. The event has no text. */
         RESOURCE_EV_REPLICA_STATUS,
 };
@@ -70,6 +71,7 @@ enum resource_freeze_state { RESOURCE_THAWED, RESOURCE_FREEZING, RESOURCE_FROZEN
 struct resource;
 struct systemd_bus;
 struct problem_sink;
+struct program_processes;
 
 /* The state that all resources of an engine share. */
 struct resource_context {
@@ -131,6 +133,9 @@ struct resource_ops {
         /* Probes whether the resource is running. Reports RESOURCE_EV_FOUND_RUNNING,
          * RESOURCE_EV_FOUND_STOPPED or RESOURCE_EV_PROBE_FAILED, possibly before returning. */
         void (*probe)(struct resource *r);
+        /* Says where the processes of the started resource are (hang/diagnosis.h). Only a type that has this
+         * operation can lose its stop timeout after a hang. May be NULL. */
+        void (*get_processes)(const struct resource *r, struct program_processes *ret_processes);
         /* Runs the periodic health check of a started resource immediately. May be NULL. */
         void (*check_now)(struct resource *r);
         /* Called when the timeout set by resource_set_timeout(), resource_start() or resource_stop() expires.
@@ -225,7 +230,8 @@ struct resource {
         bool seen_running; /* The cached value of resource_was_seen_running(). */
         /* When the last restart or reload by an administrator ended; INSTANT_NEVER during one, 0 if there was none. */
         instant external_restart_end;
-        instant hung_at; /* When a health check last found the group hung, or 0. */
+        unsigned
+                hung_checks; /* A bit for each check of the group that is down because this program is hung. */
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;
@@ -280,6 +286,11 @@ void resource_report(struct resource *r, enum resource_event event, const char *
  * messages, such a text follows the name of the resource without a colon. */
 void resource_report_phrase(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* Logs an event that names the resource. Every kill needs one. `what` is the part of the resource that is killed,
+ * or NULL for all of it. `why` completes "because". Unlike other reports, these begin no other operation. */
+void resource_report_kill(struct resource *r, const char *what, const char *why);
+/* The same, for a stop that has timed out. */
+void resource_report_stop_timeout_kill(struct resource *r);
 /* Reports the result of the `freeze` operation to the resource's group. `error` is NULL after a success. */
 void resource_report_freeze_result(struct resource *r, const char *error);
 /* Sets the timeout of the current operation, after which the `on_timeout` operation is called. A zero span

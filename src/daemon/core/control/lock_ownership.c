@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "daemon/core/control/locks_internal.h"
 #include "daemon/core/control/run_cgroup.h"
+#include "daemon/core/group/killed_jobs.h"
 #include "resource/engine/exec/cgroup.h"
 
 #include <stdio.h>
@@ -114,6 +115,9 @@ static bool try_release_lock(struct lock_server *l, struct local_lock *lock)
                 return false;
         run_commands_cgroup_path(l->core->inherited.shared->cgroup_root, lock->name, path);
         if (liveness_cgroup_is_populated(path)) {
+                if (!lock->killed)
+                        core_log_remaining_jobs(l->core, lock->name, path);
+                lock->killed = true;
                 resource_cgroup_kill(path);
                 return false;
         }

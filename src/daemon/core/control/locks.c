@@ -24,6 +24,7 @@
 #include "base/text.h"
 #include "daemon/core/control/locks_internal.h"
 #include "daemon/core/control/run_cgroup.h"
+#include "daemon/core/group/killed_jobs.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -202,6 +203,25 @@ static void move_client_to_cgroup(struct lock_client *c, const char *name)
                 on_cgroup_move_done(c, error);
 }
 
+/* `job` is the name of the group or lock, a space, and the program. A lock can have ended already. */
+static void log_killed_job(struct lock_client *c, const char *job)
+{
+        char name[NAME_SIZE];
+        int n = (int)strcspn(job, " ");
+
+        text_format(name, sizeof(name), "%.*s", n, job);
+        if (!job[n] ||
+            !(name[0] == LOCK_NAME_PREFIX ? text_is_valid_name(name + 1) : may_join_cgroup(c, name))) {
+                core_locks_reject_client(
+                        c, API_ERROR_INVALID_REQUEST,
+                        "'killed' must name a lock or, for root, a group, and then a program");
+                return;
+        }
+        core_log_killed_job(c->locks->core, name, job + n + 1);
+        send_json(c, json_pack("{s:b}", "ok", 1));
+        close_client(c);
+}
+
 static void handle_request(struct lock_client *c, const char *line, size_t n)
 {
         const char *name = "", *token = "";
@@ -211,6 +231,8 @@ static void handle_request(struct lock_client *c, const char *line, size_t n)
 
         if (!c->name[0] && json_unpack(json, "{s:s !}", "confine", &name) == 0)
                 move_client_to_cgroup(c, name);
+        else if (!c->name[0] && json_unpack(json, "{s:s !}", "killed", &name) == 0)
+                log_killed_job(c, name);
         else if (json_unpack(json, "{s:s, s?:s, s?:I !}", "lock", &name, "token", &token, "grace", &grace) !=
                  0)
                 core_locks_reject_client(

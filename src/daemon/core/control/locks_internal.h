@@ -34,6 +34,7 @@ struct local_lock {
         instant free_at; /* if `revoked`: when the former holder can no longer be using the lock */
         instant acquired_at;
         bool logged;
+        bool killed; /* the processes in its cgroup have been sent SIGKILL */
 };
 
 struct lock_server {

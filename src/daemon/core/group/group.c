@@ -10,10 +10,13 @@
 #include "daemon/core/group/health.h"
 #include "daemon/core/group/keep.h"
 #include "daemon/core/group/verification.h"
+#include "daemon/core/problems/clients.h"
+#include "daemon/core/problems/inspection.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
 #include "net/address/orphans.h"
 #include "net/address/remove.h"
+#include "resource/engine/hang/sockets.h"
 #include "resource/types/database/database.h"
 #include "state/state_file.h"
 
@@ -400,6 +403,18 @@ static bool needs_reaction(struct core *core, int group, const struct config_che
         return !excuse && (result->changed || (is_down && was_excused));
 }
 
+static void report_stall(struct core *core, int group, const struct config_check *check,
+                         const struct check_result *result)
+{
+        struct hang_target target = {.ip = core_check_target(check),
+                                     .port = check->port ? check->port : core_check_tcp_port(check)};
+        bool is_stalled = check_is_stalled(result->condition) && !check->everywhere && !check->report_only;
+
+        text_copy(target.path, sizeof(target.path), check->socket ? check->socket : "");
+        engine_set_check_stalled(core->engine, group, (int)(check - core->config->group[group].check),
+                                 is_stalled ? &target : NULL);
+}
+
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
@@ -419,6 +434,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         const struct config_group *g = &core->config->group[group];
         if (g->everywhere && (result->changed || result->condition != CONDITION_NORMAL))
                 engine_announce_addresses(core->engine, group);
+        report_stall(core, group, check, result);
         if (!needs_reaction(core, group, check, result))
                 return;
         uint8_t bit = (uint8_t)(1U << (check - g->check));
@@ -454,7 +470,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 if (!engine_is_restarting(core->engine, group))
                         core_verification_on_failure(core, group);
                 if (check_is_stalled(result->condition))
-                        engine_on_hang(core->engine, group);
+                        engine_on_hang(core->engine, group, (int)(check - g->check));
                 on_check_down(core, group, bit, text);
                 break;
         }
@@ -778,6 +794,9 @@ void core_on_engine_report(void *user, const struct engine_report *r)
                 core_set_obstacle(core, r->group, OBSTACLE_OUTDATED, r->type == ENGINE_PREFERENCE_LOWERED,
                                   r->text);
                 break;
+        case ENGINE_KILLED:
+                core_log_event(core, "program-killed", CODE_PROGRAM_KILLED, name, 0, r->text);
+                return;
         case ENGINE_INDEPENDENT_FAILED:
         case ENGINE_INFO:
                 core_log_event(core, event_kind_of_resource(r->resource), CODE_RESOURCE_NOTICE, name, 0,

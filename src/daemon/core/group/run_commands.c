@@ -7,8 +7,13 @@
 
 #include "api/library/run_commands.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/handle.h"
 #include "base/log.h"
+#include "base/path.h"
+#include "base/system/proc.h"
+#include "base/text.h"
+#include "daemon/core/group/killed_jobs.h"
 #include "resource/engine/exec/cgroup.h"
 
 #include <errno.h>
@@ -109,14 +114,39 @@ bool core_has_run_commands(const struct core *core, int group)
         return has_lock_at(core->runs, core->config->group[group].id);
 }
 
+void core_log_killed_job(struct core *core, const char *name, const char *program)
+{
+        bool is_lock = name[0] == LOCK_NAME_PREFIX;
+        char text[CLUSTER_TEXT_SIZE];
+
+        text_format(text, sizeof(text),
+                    "the job %.64s of 'haven %s' was killed, because it did not exit before %s", program,
+                    is_lock ? "lock" : "run", is_lock ? "the lock ended" : "the group had to stop");
+        core_log_event(core, "program-killed", CODE_PROGRAM_KILLED, name + is_lock, 0, text_sanitize(text));
+}
+
+void core_log_remaining_jobs(struct core *core, const char *name, const char *path)
+{
+        auto_closedir DIR *jobs = opendir(path);
+        char program[32];
+
+        for (const struct dirent *e; (e = directory_next(jobs));) {
+                pid_t pid = resource_cgroup_first_member(PATH_FORMAT("%s/%s", path, e->d_name));
+                if (pid > 0 && proc_read_name(pid, program, sizeof(program)))
+                        core_log_killed_job(core, name, program);
+        }
+}
+
 /* Kills any processes that a killed or suspended `haven run` has left behind. */
-static void kill_leftover_processes(const struct core *core, int group)
+static void kill_leftover_processes(struct core *core, int group)
 {
         char path[CGROUP_PATH_SIZE];
 
         run_commands_cgroup_path(core->inherited.shared->cgroup_root, core->config->group[group].name, path);
-        if (liveness_cgroup_is_populated(path))
-                resource_cgroup_kill(path);
+        if (!liveness_cgroup_is_populated(path))
+                return;
+        core_log_remaining_jobs(core, core->config->group[group].name, path);
+        resource_cgroup_kill(path);
 }
 
 static void stop_group_now(struct core *core, int group)

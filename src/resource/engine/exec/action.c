@@ -91,8 +91,11 @@ static void format_output_tail(const struct action *a, char text[static OUTPUT_T
 static void finish_action(struct action *a, int status)
 {
         char shown[OUTPUT_TAIL_SIZE + 1], how[CHILD_STATUS_TEXT_SIZE], text[ACTION_TEXT_SIZE];
-        struct action_result result = {
-                .status = status, .timed_out = a->timed_out, .aborted = a->aborted, .output = a->output};
+        struct action_result result = {.status = status,
+                                       .timed_out = a->timed_out,
+                                       .aborted = a->aborted,
+                                       .killed = a->stage == STAGE_SIGKILL_SENT,
+                                       .output = a->output};
 
         read_output(a);
         a->output[a->used] = '\0';

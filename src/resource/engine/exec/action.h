@@ -25,6 +25,7 @@ struct action_result {
         int status;     /* The wait status, or -1 if the command did not exit even after SIGKILL. */
         bool timed_out; /* The command was terminated because its time limit expired. */
         bool aborted;   /* The command was terminated by action_terminate() or action_kill(). */
+        bool killed;    /* The command got SIGKILL. */
         /* Standard output and error: the first 4 KiB, and up to 4 KiB from the end. Valid only during the
          * callback. */
         const char *output;

@@ -94,14 +94,22 @@ bool resource_cgroup_contains(const char *path, pid_t pid)
         return path[0] && for_each_process(path, matches_pid, &pid);
 }
 
-static bool is_valid_pid(pid_t pid, void *user)
+static bool store_valid_pid(pid_t pid, void *user)
 {
+        *(pid_t *)user = pid;
         return pid > 0;
+}
+
+pid_t resource_cgroup_first_member(const char *path)
+{
+        pid_t pid;
+
+        return path[0] && for_each_process(path, store_valid_pid, &pid) ? pid : 0;
 }
 
 bool resource_cgroup_has_members(const char *path)
 {
-        return path[0] && for_each_process(path, is_valid_pid, NULL);
+        return resource_cgroup_first_member(path) > 0;
 }
 
 static bool kill_pid(pid_t pid, void *user)

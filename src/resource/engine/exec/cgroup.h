@@ -29,6 +29,8 @@ bool resource_cgroup_contains(const char *path, pid_t pid);
 /* Returns true if any process is a direct member of the cgroup. Unlike liveness_cgroup_is_populated(), this
  * does not count a process that has just been reaped and that the kernel has yet to remove. */
 bool resource_cgroup_has_members(const char *path);
+/* Returns one such process, or 0. */
+pid_t resource_cgroup_first_member(const char *path);
 /* Sends SIGKILL to all processes in the cgroup and its descendants. Returns 0 or a negative errno. */
 int resource_cgroup_kill(const char *path);
 /* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it

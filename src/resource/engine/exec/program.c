@@ -252,6 +252,8 @@ void program_run_stop(struct program_resource *p)
 /* Kills the processes that the program started, and then probes whether the resource has stopped. */
 static void kill_and_probe(struct program_resource *p)
 {
+        if (!p->killed && resource_cgroup_has_members(p->cgroup))
+                resource_report_kill(&p->r, NULL, "its stop action has not stopped it");
         p->killed = true;
         p->tries = 0;
         cancel_drain_waiter(p);
@@ -357,12 +359,16 @@ bool program_on_timeout(struct resource *r)
 
         if ((r->state == RESOURCE_STARTING || r->state == RESOURCE_PROBING) && p->action) {
                 p->start_timed_out = true;
+                resource_report_kill(r, r->state == RESOURCE_STARTING ? "its start action" : "its probe",
+                                     "the action has timed out");
                 action_terminate(p->action);
                 return true;
         }
         if (r->state != RESOURCE_STOPPING || p->killed)
                 return false;
         p->killed = true;
+        if (p->action || liveness_cgroup_is_populated(p->cgroup))
+                resource_report_stop_timeout_kill(r);
         if (p->action)
                 action_terminate(p->action); /* on_action_done() continues the stop. */
         else
@@ -380,6 +386,8 @@ static void on_action_done(void *user, const struct action_result *result)
                 kill_and_probe(p); /* The stop has timed out. */
                 return;
         }
+        if (result->killed)
+                resource_report_kill(&p->r, "one of its actions", "the action has ignored SIGTERM");
         switch (step) {
         case PROGRAM_PREPARING:
         case PROGRAM_STARTING:
@@ -418,6 +426,9 @@ static void on_delay_timer(void *user)
         } else if (p->step == PROGRAM_POST_KILL_WAIT) {
                 run_probe_during_stop(p, PROGRAM_POST_KILL_PROBING);
         } else if (p->step == PROGRAM_AWAITING_EMPTY_CGROUP) {
+                if (!p->killed)
+                        resource_report_kill(&p->r, "its remaining processes",
+                                             "they have outlived the stop action");
                 resource_set_timeout(&p->r, KILL_GRACE);
                 resource_cgroup_kill(p->cgroup); /* on_cgroup_empty_after_stop() completes the stop. */
         } else if (p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED) {

@@ -651,6 +651,7 @@ void resource_group_free(struct resource_group *g)
         if (!g)
                 return;
         assert(!g->stepping);
+        group_forget_stalls(g);
         nonlocal_bind_update(g, true);
         LL_DELETE(g->context->groups, g);
         for (size_t i = 0; i < g->count; i++)

@@ -5,6 +5,7 @@
  *   storage.c          which resources a recovery leaves running
  *   dispatch.c         operations that apply to every resource, and queries
  *   freeze.c           freezing a group instead of stopping it
+ *   hang.c             which program loses its stop timeout after a hang
  *   independent.c      resources without which the group keeps running
  *   maintenance.c      which resources are in maintenance
  *   live_migration.c   live migration
@@ -36,6 +37,13 @@ enum group_state {
 struct queued_stop {
         struct resource *resource;
         bool will_restart; /* The resource stays in the group and will be restarted; otherwise it is freed. */
+};
+
+/* What is known about a health check that has stalled (hang.c). */
+struct check_stall {
+        bool is_stalled;
+        struct hang_diagnosis *diagnosis; /* NULL unless one is in progress. */
+        uint64_t hung;                    /* Its result, until the check is down. */
 };
 
 struct resource_group {
@@ -134,6 +142,8 @@ struct resource_group {
 
         /* Checks whether the group's notify program and health check commands can be run on this node. */
         struct prerequisites *prerequisites;
+
+        struct check_stall stall[CHECKS_MAX];
 
         struct group_migration *migration;
         /* No resource may be started, because of a live migration; see engine_forbid_start(). */
@@ -242,6 +252,9 @@ bool resource_raise_independent_problem(const struct resource *r, const struct p
 void nonlocal_bind_update(struct resource_group *g, bool ending);
 /* Disables the ip_nonlocal_bind sysctls if an earlier haven-core had enabled them and then crashed. */
 void nonlocal_bind_reset_after_crash(const struct resource_context *context);
+
+/* Defined in hang.c. Must be called before the group's resources or checks change. */
+void group_forget_stalls(struct resource_group *g);
 
 /* Defined in storage.c. */
 /* Returns true if `r` keeps running while the resources before it restart. Removing an address would not help,

@@ -384,6 +384,7 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                 free_new_resources(list, fresh, count);
                 return error;
         }
+        group_forget_stalls(g);
         bool was_ineligible = group_is_ineligible(g);
         bool was_lesser = group_is_less_preferred(g);
         for (size_t i = 0; i < count; i++) {

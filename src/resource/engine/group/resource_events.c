@@ -271,6 +271,7 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
                 if (!group_is_less_preferred(g))
                         group_send_report(g, ENGINE_PREFERENCE_RESTORED, message);
                 break;
+        case RESOURCE_EV_KILLED: group_send_report(g, ENGINE_KILLED, message); return;
         case RESOURCE_EV_STRAY: group_on_stray_resource(g, r); break;
         case RESOURCE_EV_STRAY_GONE:
         case RESOURCE_EV_INFO: group_report_info(g, r->config.kind, message); break;

@@ -569,6 +569,7 @@ static bool database_resource_on_timeout(struct resource *r)
         if (r->state != RESOURCE_STOPPING || !db->cgroup[0] || db->cgroup_waiter)
                 return false;
         data_kill_processes(db->cgroup, db->r.group, db->r.config.name);
+        resource_report_stop_timeout_kill(r);
         db->cgroup_waiter = resource_cgroup_waiter_new(r->context->setup.loop, db->cgroup,
                                                        on_server_processes_killed, db);
         resource_set_timeout(r, span_s(5));

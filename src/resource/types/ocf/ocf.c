@@ -511,8 +511,10 @@ void ocf_kill_if_unresponsive(struct resource *r)
 {
         struct program_resource *p = &as_ocf_resource(r)->p;
 
-        if (p->is_unresponsive && p->cgroup[0])
+        if (p->is_unresponsive && liveness_cgroup_is_populated(p->cgroup)) {
                 resource_cgroup_kill(p->cgroup);
+                resource_report_kill(r, NULL, "the server does not answer");
+        }
         p->is_unresponsive = false;
 }
 

@@ -115,6 +115,10 @@ void promotable_on_instance_event(void *user, struct resource *r, enum resource_
         enum instance_role was = p->role;
         bool announced = p->changing;
 
+        if (event == RESOURCE_EV_KILLED) {
+                p->r.on_event(p->r.user, &p->r, event, text, message);
+                return;
+        }
         if (event == RESOURCE_EV_INFO) {
                 promotable_notice(p, "%s", text);
                 return;

@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/exec/executable_check.h"
+#include "resource/engine/hang/diagnosis.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/engine/resource_ops.h"
 
@@ -376,6 +377,8 @@ static void prepare_cgroup_and_launch(struct process_resource *p)
                 launch_process(p);
                 return;
         }
+        if (resource_cgroup_has_members(p->cgroup))
+                resource_report_kill(r, "the processes of an earlier run", "the program is starting again");
         kill_all_processes(p);
         p->phase = PHASE_PRE_START_CLEANUP;
         p->cgroup_waiter =
@@ -519,6 +522,8 @@ static void kill_leftover_processes(struct process_resource *p)
         }
         /* The cgroup can remain populated for a moment after a clean exit. That is not reported as a kill. */
         bool leftovers = resource_cgroup_has_members(p->cgroup);
+        if (leftovers && !p->killed)
+                resource_report_kill(&p->r, "its remaining processes", "the program has exited");
         p->phase = PHASE_POST_STOP_CLEANUP;
         kill_all_processes(p);
         p->cgroup_waiter = resource_cgroup_waiter_new(p->r.context->setup.loop, p->cgroup, finish_stop, p);
@@ -585,8 +590,10 @@ static void send_stop_signal(void *user)
         struct process_resource *p = user;
         int error = child_signal_process(p->guard, signal_by_name(p->r.config.process.stop_signal));
 
-        if (error && error != -ESRCH)
+        if (error && error != -ESRCH) {
+                resource_report_kill(&p->r, NULL, "its stop signal cannot be sent");
                 kill_all_processes(p);
+        }
         if (may_be_initializing(p))
                 loop_timer_set(p->resignal_timer, p->resignal_delay);
         /* A program might restart its cleanup at each signal. Doubling the delay eventually gives it time to
@@ -647,8 +654,15 @@ static bool process_resource_on_timeout(struct resource *r)
         }
         p->killed = true;
         kill_all_processes(p);
+        if (!p->kill_denied)
+                resource_report_stop_timeout_kill(r);
         resource_set_timeout(r, SIGKILL_EXIT_TIMEOUT);
         return true;
+}
+
+static void process_resource_get_processes(const struct resource *r, struct program_processes *ret_processes)
+{
+        ret_processes->guard = ((const struct process_resource *)r)->pid;
 }
 
 static void process_resource_report_problems(struct resource *r, const struct problem_sink *to)
@@ -675,6 +689,7 @@ const struct resource_ops resource_ops_process = {
         .thaw = process_resource_thaw,
         .freeze_blocker = process_resource_freeze_blocker,
         .probe = process_resource_probe,
+        .get_processes = process_resource_get_processes,
         .on_timeout = process_resource_on_timeout,
         .report_problems = process_resource_report_problems,
 };

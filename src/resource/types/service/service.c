@@ -18,6 +18,7 @@
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
+#include "resource/engine/hang/diagnosis.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/engine/resource_ops.h"
 #include "resource/types/service/systemd_bus.h"
@@ -62,6 +63,7 @@ struct service_resource {
         bool freezer_busy;     /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
         bool frozen;           /* haven has frozen the systemd unit, so the next start only thaws it. */
         bool exited;           /* At the last query, the unit was active although its process had exited. */
+        bool timed_out;        /* See struct systemd_unit_state; from the last query. */
         const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
         struct readiness_check readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
@@ -433,7 +435,7 @@ static void handle_unit_state_while_starting(struct service_resource *s,
                         send_unit_command(s, SYSTEMD_THAW);
         } else if (is_unit_up(state)) {
                 acquire_shutdown_lock(s);
-                systemd_unit_query_load_state(s->unit); /* for `has_watchdog` */
+                systemd_unit_query_load_state(s->unit); /* for `has_watchdog` and `control_group` */
                 resource_report(r, RESOURCE_EV_STARTED, "%s", "");
         } else if (is_unit_down(state)) {
                 resource_report(
@@ -441,6 +443,14 @@ static void handle_unit_state_while_starting(struct service_resource *s,
                         "%s is %s after it was started (a unit with Type=oneshot needs RemainAfterExit=yes)",
                         r->config.service.unit, state->active);
         }
+}
+
+/* The main process has died, and systemd will never thaw the others. */
+static void kill_frozen_processes(struct service_resource *s)
+{
+        send_unit_command(s, SYSTEMD_KILL);
+        resource_report_kill(&s->r, "its remaining processes",
+                             "the main process has died while they were frozen");
 }
 
 static void handle_unit_state_while_stopping(struct service_resource *s,
@@ -463,8 +473,7 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
         else if (!s->command_sent)
                 send_unit_command(s, state->frozen ? SYSTEMD_THAW : SYSTEMD_STOP);
         else if (stop_has_ended && state->frozen && !is_unit_up(state))
-                /* The main process has died, and systemd will never thaw the others. */
-                send_unit_command(s, SYSTEMD_KILL);
+                kill_frozen_processes(s);
         else if (stop_has_ended && is_unit_up(state))
                 resource_report(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
                                 r->config.service.unit, state->active,
@@ -599,6 +608,10 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
         s->running = !strcmp(state->sub, "running");
         s->exited = !strcmp(state->sub, "exited");
         s->stuck = is_unit_stuck(s, state);
+        if (state->timed_out && !s->timed_out && r->state == RESOURCE_STOPPING && s->command_sent &&
+            s->last_command == SYSTEMD_STOP)
+                resource_report_kill(r, NULL, "it did not stop within the TimeoutStopSec= of its unit");
+        s->timed_out = state->timed_out;
         if (should_run && !is_unit_up(state) && yield_to_shutdown(s))
                 return;
         if (should_run && s->frozen) {
@@ -777,6 +790,7 @@ static bool on_stop_timeout(struct service_resource *s)
                 return true;
         }
         send_unit_command(s, SYSTEMD_KILL);
+        resource_report_stop_timeout_kill(r);
         resource_set_timeout(r, SIGKILL_EXIT_TIMEOUT);
         return true;
 }
@@ -841,6 +855,12 @@ static bool service_resource_on_timeout(struct resource *r)
         return false;
 }
 
+static void service_resource_get_processes(const struct resource *r, struct program_processes *ret_processes)
+{
+        text_copy(ret_processes->control_group, sizeof(ret_processes->control_group),
+                  ((const struct service_resource *)r)->command.control_group);
+}
+
 static int service_resource_init(struct resource *r)
 {
         struct resource_context *world = r->context;
@@ -878,6 +898,7 @@ const struct resource_ops resource_ops_service = {
         .thaw = service_resource_thaw,
         .freeze_blocker = service_resource_freeze_blocker,
         .probe = service_resource_probe,
+        .get_processes = service_resource_get_processes,
         .on_timeout = service_resource_on_timeout,
         .report_problems = service_resource_report_problems,
 };

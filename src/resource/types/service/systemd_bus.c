@@ -25,6 +25,7 @@
 #define MANAGER_PATH         "/org/freedesktop/systemd1"
 #define MANAGER_INTERFACE    "org.freedesktop.systemd1.Manager"
 #define UNIT_INTERFACE       "org.freedesktop.systemd1.Unit"
+#define SERVICE_INTERFACE    "org.freedesktop.systemd1.Service"
 #define PROPERTIES_INTERFACE "org.freedesktop.DBus.Properties"
 
 /* Calls a method of systemd's manager. The further arguments are those of sd_bus_call_method_async(3), beginning with
@@ -58,9 +59,9 @@ struct systemd_unit {
         const struct systemd_unit_callbacks *events;
         void *user;
         sd_bus_slot *property_match;
-        /* A query of the state consists of three requests, which systemd answers in this order. The first two
+        /* A query of the state consists of four requests, which systemd answers in this order. The first three
          * replies are collected in `state`. */
-        sd_bus_slot *freezer_query, *timestamp_query, *state_query;
+        sd_bus_slot *freezer_query, *timestamp_query, *result_query, *state_query;
         struct systemd_unit_state state;
         bool query_again; /* Another query was requested while one was in progress. */
         sd_bus_slot *load_query, *dependents_query;
@@ -85,6 +86,7 @@ static void release_slots(struct systemd_unit *u)
         u->property_match = u->b->lib.sd_bus_slot_unref(u->property_match);
         u->freezer_query = u->b->lib.sd_bus_slot_unref(u->freezer_query);
         u->timestamp_query = u->b->lib.sd_bus_slot_unref(u->timestamp_query);
+        u->result_query = u->b->lib.sd_bus_slot_unref(u->result_query);
         u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
         u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
         u->dependents_query = u->b->lib.sd_bus_slot_unref(u->dependents_query);
@@ -464,6 +466,17 @@ static int on_timestamp_reply(sd_bus_message *m, void *user, sd_bus_error *ret_e
         return 0;
 }
 
+/* For a unit that is not a service, systemd replies with an error. */
+static int on_result_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const char *result;
+
+        if (!u->b->lib.sd_bus_message_get_error(m) && u->b->lib.sd_bus_message_read(m, "v", "s", &result) > 0)
+                u->state.timed_out = strcmp(result, "timeout") == 0;
+        return 0;
+}
+
 static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct systemd_unit *u = user;
@@ -581,7 +594,7 @@ static int handle_send_result(struct systemd_bus *b, int r)
         return 0;
 }
 
-static int query_property(struct systemd_unit *u, sd_bus_slot **slot, const char *name,
+static int query_property(struct systemd_unit *u, sd_bus_slot **slot, const char *interface, const char *name,
                           sd_bus_message_handler_t on_reply)
 {
         struct systemd_bus *b = u->b;
@@ -590,7 +603,7 @@ static int query_property(struct systemd_unit *u, sd_bus_slot **slot, const char
         if (!u->path)
                 return 0;
         return b->lib.sd_bus_call_method_async(b->bus, slot, SYSTEMD_BUS_NAME, u->path, PROPERTIES_INTERFACE,
-                                               "Get", on_reply, u, "ss", UNIT_INTERFACE, name);
+                                               "Get", on_reply, u, "ss", interface, name);
 }
 
 static int on_system_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
@@ -631,10 +644,12 @@ int systemd_unit_query_state(struct systemd_unit *u)
                 return 0;
         u->state = (struct systemd_unit_state){0};
         query_system_state(b);
-        r = query_property(u, &u->freezer_query, "FreezerState", on_freezer_reply);
+        r = query_property(u, &u->freezer_query, UNIT_INTERFACE, "FreezerState", on_freezer_reply);
         if (r >= 0)
-                r = query_property(u, &u->timestamp_query, "ActiveEnterTimestampMonotonic",
+                r = query_property(u, &u->timestamp_query, UNIT_INTERFACE, "ActiveEnterTimestampMonotonic",
                                    on_timestamp_reply);
+        if (r >= 0)
+                r = query_property(u, &u->result_query, SERVICE_INTERFACE, "Result", on_result_reply);
         if (r >= 0)
                 r = CALL_MANAGER(b, &u->state_query, "ListUnitsByNames", on_state_reply, u, "as", 1, u->name);
         return handle_send_result(b, r);

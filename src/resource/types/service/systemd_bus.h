@@ -33,6 +33,7 @@ struct systemd_unit_state {
         const char *sub;    /* SubState: running, auto-restart, ... */
         const char *job;    /* The type of the queued job (start, stop, restart, ...), or "". */
         bool frozen;        /* FreezerState says that the unit is frozen or being frozen. */
+        bool timed_out; /* The Result of a service says that systemd has ended a start or stop by force. */
         /* ActiveEnterTimestampMonotonic, which changes whenever the unit is restarted. */
         uint64_t active_since;
 };

@@ -124,6 +124,15 @@ static int read_watchdog(struct property_parser *p)
         return r;
 }
 
+static int read_control_group(struct property_parser *p)
+{
+        const char *path = "";
+        int r = p->lib->sd_bus_message_read(p->m, "s", &path);
+
+        text_copy(p->command->control_group, sizeof(p->command->control_group), path);
+        return r;
+}
+
 static const char *find_freeze_blocker(const struct property_parser *p)
 {
         if (!p->has_can_freeze)
@@ -145,6 +154,7 @@ static const struct property {
         {"CanFreeze", "b", read_can_freeze},
         {"Type", "s", read_service_type},
         {"WatchdogUSec", "t", read_watchdog},
+        {"ControlGroup", "s", read_control_group},
         {"User", "s", read_user},
         {"DynamicUser", "b", read_dynamic_user},
         {"RootDirectory", "s", read_root_directory},

@@ -17,6 +17,7 @@ struct unit_command {
         /* Another command, service or mount starts first, and might provide the program. */
         bool has_preparation;
         bool has_watchdog;          /* The unit has WatchdogSec=. systemd reveals that only after a start. */
+        char control_group[512];    /* "" unless the unit has processes. */
         const char *freeze_blocker; /* Why systemd cannot freeze the unit's processes, or NULL. */
 };
 

@@ -69,6 +69,7 @@ struct run_context {
         /* The end of the grace period after SIGTERM. Until then, processes that the command has started may
          * keep running even if its main process has exited. */
         instant grace_end;
+        bool had_to_kill; /* the command was still running when the group or lock was lost */
         int conflict_status;
 };
 
@@ -608,8 +609,10 @@ static void terminate_if_ownership_lost(struct run_context *r)
                 if (leaving)
                         send_signal(r, SIGTERM);
         }
-        if (r->ownership_lost && (!leaving || instant_reached(now, r->kill_at)))
+        if (r->ownership_lost && (!leaving || instant_reached(now, r->kill_at))) {
+                r->had_to_kill = !run_child_has_exited(&r->child) || run_reap_orphans(&r->child);
                 run_child_kill(&r->child);
+        }
 }
 
 /* Returns the time at which the supervision loop must next wake up. This is never later than the expiry of
@@ -644,6 +647,16 @@ static void publish_grace_period(const struct run_context *r, int fd)
                 (void)fcntl(fd, F_OFD_SETLK, &lock);
 }
 
+/* Lets havend log an event. The response does not matter, because an earlier release rejects the request. */
+static void report_kill(const struct run_context *r, const char *directory)
+{
+        char job[128];
+
+        text_format(job, sizeof(job), "%s %s", r->name, basename(r->child.argv[0]));
+        json_decref(cli_send_quietly(PATH_FORMAT("%s/" PATH_LOCKS_SOCKET, directory), "killed",
+                                     text_sanitize(job), CLI_QUIET_REQUEST_TIMEOUT_S));
+}
+
 /* Runs the command, and terminates it if this node loses the group or lock. Returns the exit status for
  * `haven`. `lock_fd` is RUN_COMMANDS_LOCK_FILE, or -1 for `haven lock`. */
 static int run_supervise_command(struct run_context *r, const char *directory, int lock_fd)
@@ -658,6 +671,8 @@ static int run_supervise_command(struct run_context *r, const char *directory, i
                         terminate_if_ownership_lost(r);
         }
         int status = run_child_finish(&r->child);
+        if (r->had_to_kill)
+                report_kill(r, directory);
         cli_result_mark_changed();
         cli_result_set("exit_status", json_integer(status));
         cli_result_set("code", json_string(r->ownership_lost ? "terminated" : "command-failed"));

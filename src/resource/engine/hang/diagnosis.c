@@ -1,0 +1,213 @@
+/* Assigns processes and sockets to programs, and follows a health check's request to the program that is hung. */
+#include "resource/engine/hang/diagnosis.h"
+
+#include "base/array.h"
+#include "base/child/worker.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/path.h"
+#include "base/system/proc.h"
+
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Only what two observations agree on counts, because a healthy program has unread requests for a moment too. */
+#define CONFIRMATION_DELAY_US 500000
+#define ANCESTORS_MAX         64
+
+struct hang_diagnosis {
+        struct worker_thread *worker;
+        struct hang_question *question;
+        hang_diagnosis_fn *on_done;
+        void *user;
+        uint64_t hung;
+};
+
+struct owned_socket {
+        uint32_t inode;
+        int program;
+};
+
+struct observation {
+        uint64_t suspended, running; /* The programs that have such a process. */
+        struct owned_socket *socket;
+        size_t count, capacity;
+        bool is_incomplete; /* Some sockets have an unknown owner. */
+};
+
+/* Returns the state letter of a process, or 0 if the process does not exist. */
+static char read_state(pid_t pid, pid_t *ret_parent)
+{
+        char text[512], state;
+
+        if (file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) <= 0)
+                return 0;
+        const char *end = strrchr(text, ')');
+        return end && sscanf(end, ") %c %d", &state, ret_parent) == 2 ? state : 0;
+}
+
+/* Only version 2 and the named hierarchy of version 1 are certain to follow systemd's units. */
+static bool is_in_control_group(const char *memberships, const char *control_group)
+{
+        static const char *const hierarchies[] = {"0::", ":name=systemd:"};
+        size_t n = strlen(control_group);
+
+        for (size_t i = 0; n > 0 && i < sizeof(hierarchies) / sizeof(*hierarchies); i++) {
+                const char *line = strstr(memberships, hierarchies[i]);
+                const char *path = line ? line + strlen(hierarchies[i]) : "";
+                if (strncmp(path, control_group, n) == 0 && (path[n] == '/' || path[n] == '\n'))
+                        return true;
+        }
+        return false;
+}
+
+static int find_program(const struct hang_question *q, pid_t pid, pid_t parent)
+{
+        char memberships[4096];
+
+        for (int depth = 0; parent > 1 && depth < ANCESTORS_MAX; depth++) {
+                for (int i = 0; i < q->count; i++)
+                        if (q->program[i].guard == parent)
+                                return i;
+                if (!read_state(parent, &parent))
+                        break;
+        }
+        if (file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), memberships, sizeof(memberships)) > 0)
+                for (int i = 0; i < q->count; i++)
+                        if (is_in_control_group(memberships, q->program[i].control_group))
+                                return i;
+        return HANG_NOBODY;
+}
+
+static void add_sockets(struct observation *o, pid_t pid, int program)
+{
+        auto_closedir DIR *descriptors = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        uint32_t inode;
+
+        for (const struct dirent *e; (e = directory_next(descriptors));) {
+                char link[32] = "";
+                if (readlinkat(dirfd(descriptors), e->d_name, link, sizeof(link) - 1) == -1 ||
+                    sscanf(link, "socket:[%u]", &inode) != 1)
+                        continue;
+                if (ARRAY_RESERVE(o->socket, o->capacity, o->count + 1))
+                        o->socket[o->count++] = (struct owned_socket){inode, program};
+                else
+                        o->is_incomplete = true;
+        }
+}
+
+static int compare_sockets(const void *a, const void *b)
+{
+        const struct owned_socket *x = a, *y = b;
+
+        return (x->inode > y->inode) - (x->inode < y->inode);
+}
+
+static int find_socket_owner(const void *user, uint32_t inode)
+{
+        const struct observation *o = user;
+        const struct owned_socket *found = bsearch(&(struct owned_socket){.inode = inode}, o->socket,
+                                                   o->count, sizeof(*o->socket), compare_sockets);
+
+        return found ? found->program : HANG_NOBODY;
+}
+
+static void observe_processes(const struct hang_question *q, struct observation *o)
+{
+        auto_closedir DIR *proc = opendir("/proc");
+
+        for (pid_t pid, parent; (pid = proc_next_pid(proc));) {
+                char state = read_state(pid, &parent);
+                int program = state && state != 'Z' ? find_program(q, pid, parent) : HANG_NOBODY;
+                if (program == HANG_NOBODY)
+                        continue;
+                *(state == 'T' || state == 't' ? &o->suspended : &o->running) |= UINT64_C(1) << program;
+                add_sockets(o, pid, program);
+        }
+}
+
+/* Returns the bit of the program at which the check's request ends, or 0. */
+static uint64_t follow_request(const struct wait_graph *graph, uint64_t suspended)
+{
+        int at = graph->front;
+
+        /* The limit ends a cycle of programs that wait for each other. */
+        for (int hops = 0; at != HANG_NOBODY && hops < HANG_PROGRAMS_MAX; hops++) {
+                if (suspended & UINT64_C(1) << at || !graph->program[at].may_wait)
+                        return UINT64_C(1) << at;
+                at = graph->program[at].backend;
+        }
+        return 0;
+}
+
+static uint64_t find_hung_programs(const struct hang_question *q)
+{
+        struct observation o = {0};
+        struct wait_graph graph;
+        uint64_t last = 0;
+
+        observe_processes(q, &o);
+        uint64_t suspended = o.suspended & ~o.running;
+        if (o.count > 0 && !o.is_incomplete) {
+                qsort(o.socket, o.count, sizeof(*o.socket), compare_sockets);
+                if (wait_graph_read(&q->target, find_socket_owner, &o, &graph))
+                        last = follow_request(&graph, suspended);
+        }
+        free(o.socket);
+        /* A running program can be waiting for a suspended one through a pipe or a lock. */
+        return last & o.suspended || !suspended ? last : suspended;
+}
+
+static void diagnose(void *user)
+{
+        struct hang_diagnosis *d = user;
+
+        d->hung = find_hung_programs(d->question);
+        if (d->hung) {
+                usleep(CONFIRMATION_DELAY_US);
+                d->hung &= find_hung_programs(d->question);
+        }
+}
+
+static void free_diagnosis(void *user)
+{
+        struct hang_diagnosis *d = user;
+
+        free(d->question);
+        free(d);
+}
+
+static void on_worker_done(void *user)
+{
+        const struct hang_diagnosis d = *(struct hang_diagnosis *)user;
+
+        hang_diagnosis_cancel(user);
+        d.on_done(d.user, d.hung);
+}
+
+struct hang_diagnosis *hang_diagnosis_start(uv_loop_t *loop, struct hang_question *question,
+                                            hang_diagnosis_fn *on_done, void *user)
+{
+        struct hang_diagnosis *d = malloc(sizeof(*d));
+        const struct worker_setup setup = {
+                .loop = loop, .policy = SCHED_OTHER, .work = diagnose, .on_done = on_worker_done, .user = d};
+
+        if (d)
+                *d = (struct hang_diagnosis){.question = question, .on_done = on_done, .user = user};
+        if (!d || worker_new(&setup, &d->worker) != 0) {
+                free(question);
+                free(d);
+                return NULL;
+        }
+        worker_request_run(d->worker);
+        return d;
+}
+
+void hang_diagnosis_cancel(struct hang_diagnosis *d)
+{
+        if (d)
+                worker_abandon(d->worker, free_diagnosis);
+}
