@@ -13,11 +13,11 @@ from lab.nodes import haven, sh
 
 CHECK = "check http { url = http://127.0.0.1/ }"
 # Needs 5 s after SIGTERM to finish its job.
-WORKER = """trap 'sleep 5; echo done >>%s/job; exit' TERM
+WORKER = """trap 'trap "" TERM; sleep 5; echo done >>%s/job; exit' TERM
 sleep 1d & wait
 """
 # nginx, with a stop that takes as long.
-PROXY = """trap 'kill $!; sleep 5; echo done >>%(place)s/proxied; exit' TERM
+PROXY = """trap 'trap "" TERM; kill $!; sleep 5; echo done >>%(place)s/proxied; exit' TERM
 nginx -e stderr -c %(place)s/nginx.conf & wait
 """
 NGINX = """daemon off; user root; pid /run/nginx.pid; error_log stderr; events { }
@@ -155,8 +155,7 @@ def test_proxy_of_a_remote_back_end_keeps_its_timeout(lab, cluster):
 
 
 def test_queue_that_a_hung_program_waits_for_keeps_its_timeout(lab, cluster):
-    queue = write(lab, "queue", "trap 'sleep 5; echo done >%s/job; exit' TERM\n%s %s 81 /none & wait" % (
-        lab.directory, PYTHON, pages.__file__))
+    queue = write(lab, "queue", (WORKER % lab.directory).replace("sleep 1d", "%s %s 81 /none" % (PYTHON, pages.__file__)))
     c = start(cluster, process("queue", "/bin/sh %s" % queue, "ready-after = 2s"), process("app", app(lab, 80, 81), "stop-timeout = 4s"),
               CHECK)
     killed = hang(lab, c, "silent")
@@ -179,7 +178,7 @@ pid=/run/$(basename $0).pid
 case $1 in
 meta-data) echo '<resource-agent name="careless"><parameters/><actions/></resource-agent>';;
 start) sleep 1d >/dev/null 2>&1 & echo $! >$pid;;
-stop) rm $pid; case $0 in *hang*) sleep 1d;; esac;;
+stop) rm $pid || exit 0; case $0 in *hang*) sleep 1d;; esac;;
 *) [ -e $pid ] || exit $([ $1 = status ] && echo 3 || echo 7);;
 esac
 """

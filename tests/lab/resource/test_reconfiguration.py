@@ -181,7 +181,7 @@ def test_checks(lab, servers, first):
             return c[c.owner("trial")].haven("checks", check=False).stdout
 
         wait_for(lambda: sorted(re.findall(r"(\S+) +(?:up|down) ", output())) == sorted(["constant", *names]), 60, output, 0.2)
-        return c[c.owner("trial")].pid("haven-checker")
+        return c.machine(c.owner("trial")).pids("haven-checker")[0]
 
     checker = apply([])
     for order, timeout in ((keys, "1s"), (keys, "900ms"), (keys[::-1], "900ms"), (keys[::2], "900ms"), ([], ""), (keys, "1s")):
