@@ -438,8 +438,11 @@ haven overrides these options without editing the option files. *haven check* sh
 *slave_skip_errors*, *slave_exec_mode*, *slave_run_triggers_for_rbr*
 	Set to OFF, STRICT and NO, respectively.
 
-*gtid_strict_mode*, *log_slave_updates*, *skip_slave_start*, *slave_net_timeout*
-	Set to ON, ON, ON and 5 seconds, respectively.
+*gtid_strict_mode*
+	Set to ON on the primary. It is OFF while a replica replicates, because a local *FLUSH* would otherwise stop replication.
+
+*log_slave_updates*, *skip_slave_start*, *slave_net_timeout*
+	Set to ON, ON and 5 seconds, respectively.
 
 *relay_log*, *relay_log_index*, *relay_log_info_file*, *master_info_file*
 	Set to _haven-relay_, _haven-relay.index_, _relay-log.info_ and _master.info_, respectively, in the data directory.
@@ -459,14 +462,16 @@ haven overrides these options without editing the option files. *haven check* sh
 	*skip_networking*, the server listens only on these. A virtual IP that is added later requires a restart (*data-restart-pending*).
 
 haven keeps your settings for *log_bin*, *log_bin_index*, *log_basename* and the expiry of binary logs. By default, the binary logs are
-named _haven-bin_, are stored in the data directory, and expire after three days.
+named _haven-bin_, are stored in the data directory, and expire after three days. A node never reuses the name of a binary log: after a
+full copy or a restore, the numbers continue after a gap. Only your own *RESET MASTER*, or the loss of _/var/lib/haven-data_ together with
+the logs, starts them again.
 
 If *skip_name_resolve* is off and the nodes are not in _/etc/hosts_, haven limits the server's reverse lookups to one second for each name
 server, so that replication works while DNS is down.
 
 If *SET GLOBAL* changes *binlog_format*, *sync_binlog*, *innodb_flush_log_at_trx_commit*, *gtid_strict_mode* or *slave_exec_mode*, haven
-resets the variable and logs an event. A privileged session can still change its own *binlog_format* or *sql_log_bin*, after which the
-replica might differ without any error. Do not grant SUPER or BINLOG ADMIN to applications.
+resets the variable. A privileged session can still change its own *binlog_format*, *sql_log_bin* or *server_id*, after which the replica
+might differ without any error. Do not grant SUPER or BINLOG ADMIN to applications.
 
 ## Incompatible options
 
@@ -525,10 +530,13 @@ A crash of a replica's machine can lose acknowledged transactions from its relay
 whose relay log cannot be read, must catch up before it can be promoted.
 
 A replica can be promoted only while its GTID history (*gtid_binlog_state*) is contained in the primary's. haven compares the histories
-twice a second, and checks before a promotion that each GTID domain ends with a replicated transaction. A replica that has a transaction of
-its own, or that cannot apply a transaction, takes a full copy. Even *FLUSH PRIVILEGES* and *ANALYZE TABLE* are such transactions; on a
-replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* instead. A change made with *sql_log_bin* = 0 has no GTID, and is not detected. After three
-full copies less than 30 minutes apart, a replica stops replicating until 30 minutes after the third.
+twice a second, and checks before a promotion that no client has written to the replica. A replica that has a transaction of its own, or
+that cannot apply a transaction, takes a full copy. A change made with *sql_log_bin* = 0, or under a GTID that the primary has, is not
+detected. After three full copies less than 30 minutes apart, a replica stops replicating until 30 minutes after the third.
+
+_Maintenance statements_ are exempt, because they change no data: every form of *FLUSH*, and *ANALYZE* and *OPTIMIZE* of tables or
+partitions. *REPAIR TABLE* is not among them. The replica's binary log then has a sequence number twice. Give *mariadb-binlog* the option
+*--skip-gtid-strict-mode* for such a log, and turn *gtid_strict_mode* off on external replicas.
 
 A server that was started outside haven can have changed the data without a trace. A replica then cannot be promoted until it has taken a
 full copy. The last primary can be promoted again, in which case the replicas take a full copy. The replaced data is preserved.
@@ -545,7 +553,7 @@ automatically. If the old data leaves too little space for a full copy, the repl
 
 _before_
 	The data from before the last full copy. The next full copy deletes it if the primary had all of its transactions, and otherwise renames
-	it to _kept-TIME_. *FLUSH*, *ANALYZE TABLE* and *OPTIMIZE TABLE* do not count, nor do transactions that were saved in
+	it to _kept-TIME_. Maintenance statements do not count, nor do transactions that were saved in
 	_unreplicated-TIME_ after a crash with non-transactional tables, nor changes that bypassed the binary log. Binary logs outside the data
 	directory stay on their file system, and the link _before/haven.binlog_ points to them.
 
@@ -570,7 +578,7 @@ fetch transactions from another replica.
 *datadir*, *port*, *pid_file*, *socket*, *bind_address*, *skip_networking* and the replication filters are treated as in MariaDB.
 
 *gtid_mode*, *enforce_gtid_consistency*, *log_bin*, *log_replica_updates*, *binlog_order_commits*, *skip_replica_start*
-	Enabled. The binary log keeps its name and its expiry.
+	Enabled. The binary log keeps its name and its expiry. As in MariaDB, a node never reuses the number of a log.
 
 *sync_binlog*, *innodb_flush_log_at_trx_commit*, *binlog_format*, *replica_exec_mode*
 	Set to 1, 1, ROW and STRICT, respectively. haven also undoes a *SET GLOBAL* of these variables.
@@ -613,10 +621,13 @@ primary lacks. haven compares the GTID sets before a replica connects, and then 
 
 - Commits that were waiting for the replica when a primary crashed. A former primary shows their rows until its copy begins.
 - A failover to a replica that had received less than this one.
-- Statements on the replica. *super_read_only* permits *FLUSH PRIVILEGES* and *FLUSH STATUS*; use *FLUSH LOCAL* instead.
+- Writes on the replica while *super_read_only* is off.
 
 haven saves these transactions in _unreplicated-TIME_, which *mysqlbinlog* reads, and the next full copy may then delete the old data. If
 the binary log is encrypted, haven keeps the old data instead. Every replica also takes a full copy after *--accept-loss*.
+
+Maintenance statements on a replica, such as *FLUSH PRIVILEGES*, cause no full copy. The primary commits an empty transaction under the GTID
+of each, so that all nodes have the same GTIDs again.
 
 A replica that lacks a transaction of the primary's *gtid_purged* is not synchronous, and takes a full copy. The same holds for all replicas
 when the Performance Schema shows that a dump of *mysqldump* has been loaded with *sql_log_bin* = 0. Other such writes are not detected.

@@ -52,8 +52,9 @@ if mariadb.found()
                      'mysql_family/config/network.c', 'mysql_family/config/option_files.c', 'mysql_family/config/readiness.c',
                      'mysql_family/config/validate.c', 'mysql_family/crash_detection.c', 'mysql_family/data_directory.c',
                      'mysql_family/directory.c', 'mysql_family/disk_full.c', 'mysql_family/exit_reason.c', 'mysql_family/inspect.c',
-                     'mysql_family/operations.c', 'mysql_family/outside_run.c', 'mysql_family/replication/binlog.c',
-                     'mysql_family/replication/gtid.c', 'mysql_family/replication/peer.c', 'mysql_family/replication/semisync.c',
+                     'mysql_family/log_names.c', 'mysql_family/operations.c', 'mysql_family/outside_run.c',
+                     'mysql_family/replication/binlog.c', 'mysql_family/replication/gtid.c', 'mysql_family/replication/maintenance.c',
+                     'mysql_family/replication/peer.c', 'mysql_family/replication/semisync.c',
                      'mysql_family/roles.c', 'mysql_family/saved_state.c', 'mysql_family/scheduled_events.c', 'mysql_family/server.c',
                      'mysql_family/sessions.c', 'mysql_family/sql.c'),
                      dependencies: maria_dependencies)
@@ -61,14 +62,15 @@ if mariadb.found()
   plugins += {'haven-data-mariadb': {
     'sources': files('mariadb/accounts.c', 'mariadb/clone/clone.c', 'mariadb/config/command_line.c', 'mariadb/mariadb.c',
                      'mariadb/post_start.c', 'mariadb/queries.c', 'mariadb/recovery.c', 'mariadb/replication/fetch.c',
-                     'mariadb/replication/history.c', 'mariadb/replication/peer_queries.c', 'mariadb/replication/primary.c',
+                     'mariadb/replication/history.c', 'mariadb/replication/local_gtids.c',
+                     'mariadb/replication/peer_queries.c', 'mariadb/replication/primary.c',
                      'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c', 'mariadb/replication/strict_mode.c',
                      'mariadb/table_scan.c', 'mariadb/upgrade.c'),
     'dependencies': maria,
   }}
   plugins += {'haven-data-mysql': {
     'sources': files('mysql/accounts.c', 'mysql/binlog.c', 'mysql/clone.c', 'mysql/command_line.c', 'mysql/compatibility.c',
-                     'mysql/gtid.c', 'mysql/inspect.c', 'mysql/mysql.c', 'mysql/peer_queries.c', 'mysql/persisted.c',
+                     'mysql/gtid.c', 'mysql/inspect.c', 'mysql/local_gtids.c', 'mysql/mysql.c', 'mysql/peer_queries.c', 'mysql/persisted.c',
                      'mysql/preserve_data.c', 'mysql/primary.c', 'mysql/relay_log.c', 'mysql/replica.c', 'mysql/scheduled_events.c',
                      'mysql/server.c', 'mysql/sessions.c', 'mysql/strict_mode.c', 'mysql/table_scan.c'),
     'dependencies': maria,

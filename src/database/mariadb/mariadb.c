@@ -1,6 +1,7 @@
 /* Entry points of haven-data's engine for MariaDB 10.5 and later. See engine.h and family.h. */
 #include "database/mariadb/accounts.h"
 #include "database/mariadb/replication/fetch.h"
+#include "database/mariadb/replication/local_gtids.h"
 #include "database/mariadb/replication/strict_mode.h"
 #include "database/mariadb/table_scan.h"
 #include "database/mariadb/upgrade.h"
@@ -41,6 +42,7 @@ static bool accept_installation(const struct data_settings *s, const char *serve
 static uint64_t finish_inspection(struct data_context *d)
 {
         maria_strict_unlock_writes_if_done(d);
+        maria_local_gtids_update(d);
         return maria_fetch_update_survivors(d);
 }
 

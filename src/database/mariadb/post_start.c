@@ -4,6 +4,7 @@
 #include "database/mariadb/accounts.h"
 #include "database/mariadb/upgrade.h"
 #include "database/mysql_family/family.h"
+#include "database/mysql_family/log_names.h"
 
 #include "base/file.h"
 #include "base/text.h"
@@ -39,10 +40,11 @@ static bool apply_clone_position(struct data_context *d)
         if (position.count == 0) /* The primary had not logged any transaction yet. */
                 return check_write(d, maria_clone_remove_metadata(&d->settings));
         if (!maria_execute(m, "stop slave") || !maria_execute(m, "reset slave all") ||
-            !maria_execute(m, "reset master") ||
+            !check_write(d, maria_log_names_reserve(d, true)) || !maria_execute(m, "reset master") ||
             !maria_execute(m, "set global gtid_slave_pos = '%s'",
                            gtid_set_format(&position, text, sizeof(text))) ||
-            /* Allow a future replica of this server to start at the end of the copy. */
+            /* Allow a future replica of this server to start at the end of the copy. This resets the log too. */
+            !check_write(d, maria_log_names_reserve(d, true)) ||
             !maria_execute(m, "set global gtid_binlog_state = '%s'", text))
                 return false;
         return check_write(d, maria_clone_remove_metadata(&d->settings));
@@ -84,7 +86,8 @@ static enum data_step_result restore_required_variables(struct data_context *d)
         if (!maria_execute(
                     m,
                     "set global binlog_format = 'ROW', global sync_binlog = 1, global innodb_flush_log_at_trx_commit = 1,"
-                    " global gtid_strict_mode = 1, global slave_exec_mode = '%s'",
+                    " global gtid_strict_mode = %d, global slave_exec_mode = '%s'",
+                    m->state.gtid_strict_mode || !m->state.read_only,
                     m->idempotent ? "IDEMPOTENT" : "STRICT"))
                 return data_fail_step(
                         d, "cannot reset the server variable %s to the value that haven requires: %s",

@@ -15,7 +15,7 @@ bool maria_query_variables(struct data_context *d)
                 m,
                 "select @@global.read_only as read_only, @@global.server_id as number,"
                 " @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied,"
-                " @@global.gtid_binlog_state as history,"
+                " @@global.gtid_binlog_state as history, @@global.gtid_strict_mode as strict,"
                 " @@global.rpl_semi_sync_master_enabled as enabled,"
                 " @@global.rpl_semi_sync_master_wait_no_slave = 1 and"
                 " @@global.rpl_semi_sync_master_wait_point = 'AFTER_SYNC' and"
@@ -23,7 +23,7 @@ bool maria_query_variables(struct data_context *d)
                 " case when @@global.binlog_format <> 'ROW' then 'binlog_format'"
                 " when @@global.sync_binlog <> 1 then 'sync_binlog'"
                 " when @@global.innodb_flush_log_at_trx_commit not in (1, 3) then 'innodb_flush_log_at_trx_commit'"
-                " when not @@global.gtid_strict_mode then 'gtid_strict_mode'"
+                " when not @@global.gtid_strict_mode and not @@global.read_only then 'gtid_strict_mode'"
                 " when @@global.slave_exec_mode <> 'STRICT' and not %d then 'slave_exec_mode' end as changed",
                 m->idempotent);
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
@@ -34,6 +34,7 @@ bool maria_query_variables(struct data_context *d)
                 text_copy(now->changed_variable, sizeof(now->changed_variable),
                           maria_column_value(result, row, "changed"));
                 now->is_primary = !now->read_only;
+                now->gtid_strict_mode = maria_column_int(result, row, "strict") != 0;
                 now->semisync_enabled = maria_column_int(result, row, "enabled") != 0;
                 now->semisync_enforced = maria_column_int(result, row, "endless") != 0;
                 gtid_set_parse(maria_column_value(result, row, "written"), &now->binlog_pos);
@@ -41,6 +42,8 @@ bool maria_query_variables(struct data_context *d)
                 maria_history_observe(d, maria_column_value(result, row, "history"));
                 now->current_pos = now->binlog_pos;
                 gtid_set_merge(&now->current_pos, &now->slave_pos);
+                gtid_set_parse(maria_column_value(result, row, "history"), &now->highest_pos);
+                gtid_set_merge(&now->highest_pos, &now->current_pos);
         }
         return row != NULL;
 }
@@ -69,15 +72,29 @@ bool maria_query_replication(struct data_context *d)
 bool maria_record_sync_start(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        auto_free_result MYSQL_RES *result = maria_query(m, "select @@global.gtid_binlog_pos");
+        auto_free_result MYSQL_RES *result =
+                maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_binlog_state");
         MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
 
-        return row != NULL && row[0] != NULL && gtid_set_parse(row[0], &m->sync_start_position);
+        return row != NULL && row[0] != NULL && row[1] != NULL &&
+               gtid_set_parse(row[0], &m->sync_start_position) &&
+               gtid_set_parse(row[1], &m->sync_start_highest);
 }
 
+/* A higher sequence number alone does not prove a later transaction (local_gtids.h), but each new transaction gets a
+ * number above all others. */
 bool maria_has_reached_sync_start(const struct data_context *d, uint8_t node)
 {
         const struct maria_engine *m = d->engine_state;
+        const struct gtid_set *received = &m->peer[node].received;
 
-        return gtid_set_includes(&m->peer[node].received, &m->sync_start_position);
+        for (uint8_t i = 0; i < m->sync_start_position.count; i++) {
+                struct gtid g = m->sync_start_position.entry[i];
+
+                if (!gtid_set_ends_with(received, g) &&
+                    gtid_set_get(received, g.domain).sequence <=
+                            gtid_set_get(&m->sync_start_highest, g.domain).sequence)
+                        return false;
+        }
+        return true;
 }

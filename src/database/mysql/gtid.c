@@ -120,6 +120,34 @@ void mysqld_gtids_copy(struct mysqld_gtids *to, const struct mysqld_gtids *from)
                 append_range(to, &from->range[i]);
 }
 
+void mysqld_gtids_subtract(struct mysqld_gtids *s, const struct mysqld_gtids *other)
+{
+        struct mysqld_gtids result = {0};
+
+        for (size_t i = 0; i < s->count; i++) {
+                struct mysqld_gtid_range rest = s->range[i];
+                bool has_rest = true;
+
+                for (size_t k = 0; has_rest && k < other->count; k++) {
+                        const struct mysqld_gtid_range *hole = &other->range[k];
+                        struct mysqld_gtid_range before = rest;
+
+                        if (hole->last < rest.first || hole->first > rest.last ||
+                            strcmp(hole->source, rest.source) != 0)
+                                continue;
+                        before.last = hole->first - 1;
+                        if (hole->first > rest.first)
+                                append_range(&result, &before);
+                        has_rest = hole->last < rest.last;
+                        rest.first = hole->last + 1;
+                }
+                if (has_rest)
+                        append_range(&result, &rest);
+        }
+        mysqld_gtids_clear(s);
+        *s = result;
+}
+
 uint64_t mysqld_gtids_size(const struct mysqld_gtids *s)
 {
         return mysqld_gtids_count_missing(&(struct mysqld_gtids){0}, s, "");

@@ -26,6 +26,7 @@ void mysqld_gtids_clear(struct mysqld_gtids *s);
  * false, and leaves the set empty, if the text is invalid. */
 bool mysqld_gtids_add_text(struct mysqld_gtids *s, const char *text);
 void mysqld_gtids_copy(struct mysqld_gtids *to, const struct mysqld_gtids *from);
+void mysqld_gtids_subtract(struct mysqld_gtids *s, const struct mysqld_gtids *other);
 
 /* Returns the number of transactions in the set. */
 uint64_t mysqld_gtids_size(const struct mysqld_gtids *s);

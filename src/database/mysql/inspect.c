@@ -53,7 +53,7 @@ static bool store_variables(struct data_context *d, MYSQL_RES *result, MYSQL_ROW
                   maria_column_value(result, row, "changed"));
         mysqld_gtids_clear(&y->executed);
         y->executed_known = add_gtids(&y->base, &y->executed, maria_column_value(result, row, "executed"));
-        now->binlog_pos = now->current_pos = mysqld_position_of(&y->executed);
+        now->binlog_pos = now->current_pos = now->highest_pos = mysqld_position_of(&y->executed);
         /* SET GTID_PURGED adds transactions for which no commit has waited (replication rule K1). */
         return y->executed_known &&
                (!now->is_primary ||

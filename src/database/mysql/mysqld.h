@@ -3,7 +3,8 @@
  *
  * MySQL cannot roll back a transaction that is in its binary log, and replicates into diverged data without an
  * error. A replica therefore connects only to a promoted primary that has all of the replica's transactions, and
- * keeps comparing the two GTID sets. Any transaction that the primary lacks causes a full copy. */
+ * keeps comparing the two GTID sets. Any transaction that the primary lacks causes a full copy, unless it is a
+ * maintenance statement (local_gtids.c). */
 #pragma once
 
 #include "database/mysql/gtid.h"
@@ -38,6 +39,10 @@ struct mysqld_engine {
                 pid_t readable_pid; /* The server process that has opened its relay log successfully. */
                 uint64_t progress, progress_at; /* The size of `executed`, and when it last changed. */
         } relay;
+        /* Transactions of the server process `maintenance_pid` that the primary has lacked: the maintenance
+         * statements, and the rest according to the last comparison. */
+        struct mysqld_gtids maintenance, unexplained;
+        pid_t maintenance_pid;
         unsigned receiver_failures; /* How often in a row the primary has refused to send its binary log. */
 
         /* State of a primary: its transactions when it began to wait, and those of each replica. */
@@ -127,6 +132,19 @@ bool mysqld_unlock_only_account(struct data_context *d, uint8_t node);
 void mysqld_build_peer_query(struct data_context *d, struct maria_peer *p, bool owner,
                              char question[static MARIA_PEER_QUERY_SIZE]);
 void mysqld_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQL_RES *result, bool owner);
+
+/* local_gtids.c */
+/* Returns true if the primary has every transaction of `local` that is not known as a maintenance statement. */
+bool mysqld_primary_has(const struct mysqld_engine *y, const struct mysqld_gtids *local);
+/* Takes one step toward comparing `primary.compared` with `primary.executed`. Returns true if the primary lacks a
+ * transaction that may have changed data. */
+bool mysqld_has_diverged(struct data_context *d);
+/* Continues that examination. Returns DATA_STEP_DONE if `unexplained` had only maintenance statements. */
+enum data_step_result mysqld_examine_unexplained(struct data_context *d);
+/* Returns the column with which a replica's query asks the primary to adopt the GTID of a maintenance statement. */
+const char *mysqld_build_adoption_request(const struct mysqld_engine *y, char text[static 160]);
+/* The primary's side: adopts at most one such GTID. */
+void mysqld_adopt_gtid(struct data_context *d);
 
 /* primary.c */
 enum data_step_result mysqld_promote(struct data_context *d);

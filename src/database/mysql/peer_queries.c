@@ -12,14 +12,16 @@
 static void build_primary_status_query(struct data_context *d, char question[static MARIA_PEER_QUERY_SIZE])
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
+        char request[160];
 
         text_format(
                 question, MARIA_PEER_QUERY_SIZE,
                 "select not @@global.read_only as leads, @@global.gtid_owned as owned, @@global.gtid_executed as executed,"
                 " @@global.gtid_purged as purged, concat('set global collation_server = ', quote(@@global.collation_server),"
                 " ', character_set_filesystem = ', quote(@@global.character_set_filesystem)) as charsets,"
-                " is_used_lock('" MARIA_SYNC_USER_PREFIX "%s') is not null as lets_confirm",
-                d->settings.node[d->settings.self].name);
+                " is_used_lock('" MARIA_SYNC_USER_PREFIX "%s') is not null as lets_confirm, %s",
+                d->settings.node[d->settings.self].name, mysqld_build_adoption_request(y, request));
+        y->base.compared_log_end = y->base.log_end;
         mysqld_gtids_copy(&y->primary.compared, &y->executed);
         y->primary.compared_pid = y->base.state.responsive ? y->base.state.pid : 0;
 }
@@ -64,12 +66,12 @@ static void store_primary_status(struct data_context *d, uint8_t node, MYSQL_RES
         p->accepts_acks = p->is_primary && maria_column_int(result, row, "lets_confirm") != 0;
         if (!p->is_primary)
                 return;
+        if (y->primary.node != node)
+                y->base.search = (struct maria_log_search){0};
         y->primary.node = node;
         text_copy(y->primary.charsets_sql, sizeof(y->primary.charsets_sql),
                   maria_column_value(result, row, "charsets"));
-        y->primary.diverged_pid = mysqld_gtids_include(&y->primary.executed, &y->primary.compared)
-                                          ? 0
-                                          : y->primary.compared_pid;
+        y->primary.diverged_pid = mysqld_has_diverged(d) ? y->primary.compared_pid : 0;
 }
 
 static void store_replica_status(struct data_context *d, uint8_t node, MYSQL_RES *result)

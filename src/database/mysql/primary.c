@@ -3,6 +3,7 @@
 #include "database/mysql_family/saved_state.h"
 
 #include "base/cleanup.h"
+#include "database/replace_data.h"
 
 #define DUMP_CHECK_INTERVAL_MS 500
 
@@ -50,6 +51,23 @@ static enum data_step_result end_replication(struct data_context *d)
         return mysqld_reset_replication(d, m->relay_lost);
 }
 
+/* The primary can fail while the replica is still examining a transaction of its own (replication rule K7). */
+static bool verify_local_transactions(struct data_context *d)
+{
+        enum data_step_result step =
+                d->desired.begin == DATA_START_VERIFIED ? mysqld_examine_unexplained(d) : DATA_STEP_DONE;
+
+        if (step == DATA_STEP_DONE) {
+                mysqld_gtids_clear(&mysqld_get_engine(d)->unexplained);
+                return true;
+        }
+        if (step == DATA_STEP_FAILED)
+                (void)data_replacement_invalidate(d);
+        return data_fail(
+                d,
+                "cannot become the primary: a transaction that the former primary lacked might have changed the data");
+}
+
 /* Makes every replica take a full copy if equal GTIDs no longer prove equal data. Data that an operator has chosen may
  * be an old backup, whose server would assign GTIDs a second time. */
 static bool begin_new_history_if_needed(struct data_context *d)
@@ -92,6 +110,8 @@ enum data_step_result mysqld_promote(struct data_context *d)
 
         if (step != DATA_STEP_DONE)
                 return step;
+        if (!verify_local_transactions(d))
+                return DATA_STEP_PENDING;
         if (!begin_new_history_if_needed(d))
                 return mysqld_report_failure(d, "promote the server");
         auto_free char *disabled_events = mysqld_events_read_disabled(&d->settings);
@@ -139,6 +159,7 @@ enum data_step_result mysqld_serve(struct data_context *d)
 
         if (begin >= next_check) {
                 begin_new_history_after_dump(d);
+                mysqld_adopt_gtid(d);
                 /* The query reads up to 10,000 rows, so its share of the time is limited. */
                 next_check = begin + DUMP_CHECK_INTERVAL_MS + 20 * (data_now_ms() - begin);
         }

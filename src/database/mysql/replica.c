@@ -153,7 +153,7 @@ static bool may_connect(const struct data_context *d)
 {
         const struct mysqld_engine *y = mysqld_get_engine(d);
 
-        return mysqld_knows_primary(d) && mysqld_gtids_include(&y->primary.executed, &y->executed);
+        return mysqld_knows_primary(d) && mysqld_primary_has(y, &y->executed);
 }
 
 static enum data_step_result change_source(struct data_context *d)

@@ -180,6 +180,7 @@ void maria_clear_crash_markers(const struct data_settings *s)
 {
         unlink(MARIA_PRIVATE_PATH(s, MARIA_LAST_RUN_FILE));
         unlink(MARIA_PRIVATE_PATH(s, MARIA_HISTORY_FILE));
+        unlink(MARIA_PRIVATE_PATH(s, MARIA_LOCAL_GTIDS_FILE));
         unlink(MARIA_PRIVATE_PATH(s, MARIA_SERIES_FILE));
         maria_remove_recovery_markers(s);
 }

@@ -31,6 +31,7 @@
 #define MARIA_CLONE_REQUEST_LOCK_PREFIX "haven:clone:"
 #define MARIA_RELAY_LOG_NAME            "haven-relay" /* Base name of the relay log. */
 #define MARIA_HISTORY_FILE              "history"     /* In MARIA_PRIVATE_DIR; see replication/history.c. */
+#define MARIA_LOCAL_GTIDS_FILE          "local-gtids" /* In MARIA_PRIVATE_DIR; see replication/local_gtids.c. */
 #define MARIA_LAST_RUN_FILE             "last-run"    /* In MARIA_PRIVATE_DIR; see outside_run.c. */
 #define MARIA_STOPPED_MARKER            "stopped"     /* In MARIA_PRIVATE_DIR; see crash_detection.c. */
 #define MARIA_RESTORED_MARKER           "restored"    /* Likewise. */
@@ -89,6 +90,9 @@ struct maria_server_state {
         uint32_t server_id;
         /* gtid_binlog_pos, gtid_slave_pos, and the later of the two for each domain. */
         struct gtid_set binlog_pos, slave_pos, current_pos;
+        /* Like `current_pos`, but never decreases, even if replication overtakes a local transaction. */
+        struct gtid_set highest_pos;
+        bool gtid_strict_mode;
         /* Semi-synchronous replication on the primary. */
         /* `semisync_enabled`: semi-synchronous replication is on. `semisync_enforced`: in addition, it has no
          * timeout, so a commit waits until it is acknowledged or an administrator intervenes. */
@@ -148,6 +152,20 @@ struct maria_connection_refusal {
         unsigned code; /* Error code; 0 if connections are not refused. */
         uint64_t since;
         char text[DATA_TEXT_SIZE]; /* Message; "" until the refusal has lasted a few seconds. */
+};
+
+struct maria_log_position {
+        char file[256]; /* Name of a binary log without its directory; "" if there is no position. */
+        uint64_t offset;
+};
+
+/* The state of replication/maintenance.c. */
+struct maria_log_search {
+        /* The binary log has none of the wanted transactions before this position. Only a hint. */
+        struct maria_log_position checkpoint;
+        struct maria_log_position next; /* The next event to read; has no file unless a search is running. */
+        bool in_wanted_transaction;     /* The last event began the wanted transaction `gtid`. */
+        char gtid[96];
 };
 
 struct maria_accounts {
@@ -226,6 +244,7 @@ struct maria_engine {
         uint64_t invited_at[DATA_NODES_MAX];
         /* The server's position when it began to wait for the replica in `sync_nodes`. */
         struct gtid_set sync_start_position;
+        struct gtid_set sync_start_highest; /* The highest sequence numbers in its history at that time. */
         /* Replicas that were allowed to become synchronous (d->desired.may_join) at the last
          * maria_inspect(). */
         uint64_t joining;
@@ -245,10 +264,14 @@ struct maria_engine {
         struct {
                 char *local;    /* gtid_binlog_state at the last maria_inspect(). */
                 char *compared; /* `local` when the primary was last asked for its history, or NULL. */
+                /* When `compared` was taken, and that time for the last comparison that found nothing missing. */
+                uint64_t compared_at, matched_at;
                 /* Transactions at the end of the binary log that were also found in the relay log. */
                 struct gtid_set relayed;
-                /* gtid_binlog_pos before this node was chosen as the primary, and the server that had it. */
+                /* gtid_binlog_pos and gtid_binlog_state before this node was chosen as the primary, and the
+                 * server that had them. */
                 struct gtid_set as_replica;
+                char *as_replica_history;
                 pid_t as_replica_pid;
         } history;
         /* The primary's response to the last status query; valid while its entry in `peer` has `is_primary`
@@ -309,6 +332,13 @@ struct maria_engine {
         uint64_t cloned_at, next_clone_send;
         unsigned sql_restarts;
         uint64_t sql_restarted_at;
+
+        /* The end of the binary log just before the last inspection queried the server, and the value that
+         * belongs to the GTIDs that are being compared with the primary's. */
+        struct maria_log_position log_end, compared_log_end;
+        struct maria_log_search search;
+        uint32_t log_number,
+                saved_log_number; /* The highest number that a binary log has had (log_names.c). */
 
         struct gtid_set on_disk_position; /* End position of the binary log while the server is stopped. */
         bool on_disk_read, on_disk_known, unclean_shutdown;

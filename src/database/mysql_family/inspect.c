@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
+#include "database/mysql_family/log_names.h"
 #include "database/mysql_family/outside_run.h"
 #include "database/mysql_family/saved_state.h"
 
@@ -427,7 +428,7 @@ static void inspect_data_directory(struct data_context *d)
                 d->observed.data = DATA_REPLICA_UNVERIFIED;
         else
                 d->observed.data =
-                        maria_is_behind_saved_position(d, m->state.responsive ? &m->state.current_pos
+                        maria_is_behind_saved_position(d, m->state.responsive ? &m->state.highest_pos
                                                                               : &m->on_disk_position)
                                 ? DATA_REPLICA_STALE
                                 : DATA_REPLICA_UNVERIFIED;
@@ -472,6 +473,7 @@ void maria_inspect(struct data_context *d)
         if (m->state.pid <= 0 || m->sql == NULL)
                 locate_socket(d);
         watch_server_exit(d);
+        maria_log_names_observe(d);
         d->observed.role = DATA_ROLE_DOWN;
         if (m->state.pid > 0) {
                 inspect_running_server(d);

@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "database/error_text.h"
+#include "database/mysql_family/log_names.h"
 #include "database/mysql_family/saved_state.h"
 #include "database/package/unit.h"
 
@@ -74,6 +75,11 @@ static bool prepare_start(struct data_context *d, bool *ret_filtered)
         (void)mkdir(directory, 0700);
         maria_split_path(m->config.log_index, directory, sizeof(directory));
         (void)mkdir(directory, 0700);
+        r = maria_log_names_reserve(d, false);
+        if (r != 0)
+                return data_fail(d,
+                                 "cannot start the server: cannot create a file beside the binary log %s: %s",
+                                 m->config.log_bin, data_error_text(-r));
         r = maria_record_server_start(d);
         if (r != 0)
                 data_set_status(d, "cannot start the server: cannot write to %s/" MARIA_PRIVATE_DIR ": %s",

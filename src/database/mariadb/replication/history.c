@@ -5,8 +5,10 @@
  * the primary, which changes with each promotion, and the GTIDs that this primary has forgotten. */
 #include "database/mariadb/replication/history.h"
 
+#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "database/mariadb/replication/local_gtids.h"
 #include "database/replace_data.h"
 
 #include <stdlib.h>
@@ -23,6 +25,8 @@ void maria_history_observe(struct data_context *d, const char *history)
         if (d->desired.goal == DATA_GOAL_PRIMARY && m->history.as_replica_pid == m->state.pid)
                 return;
         m->history.as_replica = m->state.binlog_pos;
+        free(m->history.as_replica_history);
+        m->history.as_replica_history = strdup(history);
         m->history.as_replica_pid = m->state.pid;
 }
 
@@ -35,6 +39,27 @@ void maria_history_begin_comparison(struct data_context *d)
 
         free(m->history.compared);
         m->history.compared = comparable && m->history.local != NULL ? strdup(m->history.local) : NULL;
+        m->compared_log_end = m->log_end;
+        m->history.compared_at = data_now_ms();
+}
+
+bool maria_history_refresh(struct maria_engine *m)
+{
+        auto_free_result MYSQL_RES *result = maria_query(
+                m, "select @@global.gtid_slave_pos, @@global.gtid_binlog_pos, @@global.gtid_binlog_state");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        char *history =
+                row != NULL && row[0] != NULL && row[1] != NULL && row[2] != NULL ? strdup(row[2]) : NULL;
+
+        if (history == NULL)
+                return false;
+        free(m->history.local);
+        m->history.local = history;
+        if (gtid_set_parse(row[0], &m->state.slave_pos) && gtid_set_parse(row[1], &m->state.binlog_pos))
+                return true;
+        text_format(m->sql_error, sizeof(m->sql_error), "the server has more than %d GTID domains",
+                    GTID_DOMAINS_MAX);
+        return false;
 }
 
 static void reject_transaction(struct data_context *d, struct gtid g, bool is_local_write)
@@ -54,6 +79,24 @@ static void reject_transaction(struct data_context *d, struct gtid g, bool is_lo
         (void)data_replacement_invalidate(d);
 }
 
+/* Returns true and sets `ret_missing` if the primary lacks a transaction that is not known as a maintenance statement.
+ * Otherwise appends the forgotten GTIDs to `record`. */
+static bool find_missing(const struct maria_engine *m, const char *forgotten, bool same_primary,
+                         char record[static RECORD_SIZE], struct gtid *ret_missing)
+{
+        auto_free char *history = maria_local_gtids_strip_history(m->history.compared);
+        const struct gtid_comparison comparison = {.replica = history,
+                                                   .primary = m->primary.history,
+                                                   .replica_applied = &m->state.slave_pos,
+                                                   .primary_applied = &m->primary.slave_pos,
+                                                   .forgotten = forgotten,
+                                                   .same_primary = same_primary};
+        size_t used = text_format(record, RECORD_SIZE, "%u ", m->primary.server_id);
+
+        return maria_local_gtids_find_own(history, m->primary.history, ret_missing) ||
+               gtid_history_find_missing(&comparison, ret_missing, record + used, RECORD_SIZE - used);
+}
+
 void maria_history_compare(struct data_context *d)
 {
         static char saved[RECORD_SIZE], record[RECORD_SIZE];
@@ -68,48 +111,41 @@ void maria_history_compare(struct data_context *d)
         if (data_file_note_error(path, n))
                 return;
         bool same_primary = strtoul(saved, &forgotten, 10) == m->primary.server_id && n > 0;
-        const struct gtid_comparison comparison = {.replica = m->history.compared,
-                                                   .primary = m->primary.history,
-                                                   .replica_applied = &m->state.slave_pos,
-                                                   .primary_applied = &m->primary.slave_pos,
-                                                   .forgotten = forgotten,
-                                                   .same_primary = same_primary};
 
-        text_format(record, sizeof(record), "%u ", m->primary.server_id);
-        size_t used = strlen(record);
-        if (gtid_history_find_missing(&comparison, &missing, record + used, sizeof(record) - used)) {
-                /* The end of the binary log does not show a difference that replication has continued past. */
-                m->tables_differ |= !gtid_set_ends_with(&m->state.binlog_pos, missing);
-                reject_transaction(d, missing,
-                                   same_primary || !gtid_set_covers(&m->state.slave_pos, missing));
-        } else if (strcmp(record, saved) != 0) {
-                /* If this fails, the next comparison counts as the first one again. */
-                (void)file_replace(path, record, strlen(record), 0600);
+        while (find_missing(m, forgotten, same_primary, record, &missing)) {
+                enum data_step_result step = maria_local_gtids_examine(d, missing);
+
+                if (step == DATA_STEP_DONE)
+                        continue;
+                if (step == DATA_STEP_PENDING)
+                        return;
+                bool is_local_write = same_primary || !gtid_set_covers(&m->state.slave_pos, missing);
+                /* The end of the binary log does not show a difference that replication continues past. */
+                m->tables_differ |= !gtid_set_ends_with(&m->state.binlog_pos, missing) ||
+                                    (is_local_write && m->state.slave.configured);
+                reject_transaction(d, missing, is_local_write);
+                return;
         }
+        maria_local_gtids_set_checkpoint(m);
+        m->history.matched_at = m->history.compared_at;
+        /* If this fails, the next comparison counts as the first one again. */
+        if (strcmp(record, saved) != 0)
+                (void)file_replace(path, record, strlen(record), 0600);
 }
 
-/* Returns true if the transaction `g` of the local binary log came by replication. After a crash, `applied`
- * (gtid_slave_pos) can lack the last statement, which is then still in the relay log. */
-static bool was_replicated(const struct maria_engine *m, const struct gtid_set *applied, struct gtid g)
+/* Returns true if the transaction `g` of the local binary log came by replication. After a crash,
+ * gtid_slave_pos can lack the last statement, which is then still in the relay log. */
+static bool was_replicated(const struct maria_engine *m, struct gtid g)
 {
-        return gtid_set_covers(applied, g) || gtid_set_ends_with(&m->history.relayed, g);
+        return gtid_set_covers(&m->state.slave_pos, g) || gtid_set_ends_with(&m->history.relayed, g);
 }
 
-/* Reads the positions again, because the SQL thread or a client may have advanced them since
- * maria_inspect(). */
-static bool query_positions(struct maria_engine *m, struct gtid_set *ret_written,
-                            struct gtid_set *ret_applied)
+static bool set_slave_position(struct maria_engine *m, const struct gtid_set *position)
 {
-        auto_free_result MYSQL_RES *result =
-                maria_query(m, "select @@global.gtid_binlog_pos, @@global.gtid_slave_pos");
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-        bool good = row != NULL && row[0] != NULL && row[1] != NULL && gtid_set_parse(row[0], ret_written) &&
-                    gtid_set_parse(row[1], ret_applied);
+        char text[GTID_TEXT_SIZE];
 
-        if (row != NULL && !good)
-                text_format(m->sql_error, sizeof(m->sql_error), "the server has more than %d GTID domains",
-                            GTID_DOMAINS_MAX);
-        return good;
+        return maria_execute(m, "set global gtid_slave_pos = '%s'",
+                             gtid_set_format(position, text, sizeof(text)));
 }
 
 /* A transaction that gtid_slave_pos covers passes for a replicated one, so the position must not be advanced
@@ -118,15 +154,16 @@ static bool query_positions(struct maria_engine *m, struct gtid_set *ret_written
 enum data_step_result maria_history_advance_slave_position(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char text[GTID_TEXT_SIZE];
-        struct gtid_set written, applied;
 
-        if (!query_positions(m, &written, &applied))
+        if (!maria_history_refresh(m))
                 return DATA_STEP_FAILED;
+        struct gtid_set written = m->state.binlog_pos, applied = m->state.slave_pos;
+        if (m->state.slave.configured)
+                maria_local_gtids_strip_position(&written, m->history.local, NULL);
         if (gtid_set_includes(&applied, &written))
                 return DATA_STEP_DONE;
         for (uint8_t i = 0; m->state.slave.configured && i < written.count; i++)
-                if (!was_replicated(m, &applied, written.entry[i]) &&
+                if (!was_replicated(m, written.entry[i]) &&
                     !(m->peer[d->desired.owner].is_primary &&
                       gtid_history_contains(m->primary.history, written.entry[i])))
                         return DATA_STEP_PENDING;
@@ -134,28 +171,75 @@ enum data_step_result maria_history_advance_slave_position(struct data_context *
         if (data_file_note_error(MARIA_PRIVATE_PATH(&d->settings, MARIA_HISTORY_FILE), r))
                 return DATA_STEP_PENDING;
         gtid_set_merge(&applied, &written);
-        return maria_execute(m, "set global gtid_slave_pos = '%s'",
-                             gtid_set_format(&applied, text, sizeof(text)))
-                       ? DATA_STEP_DONE
-                       : DATA_STEP_FAILED;
+        return set_slave_position(m, &applied) ? DATA_STEP_DONE : DATA_STEP_FAILED;
+}
+
+bool maria_history_rewind_slave_position(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        struct gtid_set position = m->state.slave_pos;
+
+        if (m->history.matched_at <= m->change_master_at)
+                return true;
+        /* The next step finds replication stopped, and configures it again. */
+        return maria_local_gtids_strip_position(&position, m->history.local, m->primary.history) &&
+               maria_execute(m, "stop slave") && set_slave_position(m, &position);
+}
+
+/* Returns true and sets `ret_local` if a client has written a transaction that is not known as a maintenance statement.
+ * `position` and `history` describe the binary log. */
+static bool find_local_write(const struct maria_engine *m, struct gtid_set position, const char *history,
+                             struct gtid *ret_local)
+{
+        auto_free char *stripped = maria_local_gtids_strip_history(history);
+
+        maria_local_gtids_strip_position(&position, history, NULL);
+        for (uint8_t i = 0; i < position.count; i++) {
+                *ret_local = position.entry[i];
+                if (!was_replicated(m, *ret_local))
+                        return true;
+        }
+        return maria_local_gtids_find_own(stripped, m->primary.history, ret_local);
+}
+
+/* Returns DATA_STEP_FAILED and sets `ret_local` if a client may have changed the data. */
+static enum data_step_result examine_local_writes(struct data_context *d, const struct gtid_set *position,
+                                                  const char *history, struct gtid *ret_local)
+{
+        enum data_step_result step = DATA_STEP_DONE;
+
+        while (step == DATA_STEP_DONE && find_local_write(maria_get_engine(d), *position, history, ret_local))
+                step = maria_local_gtids_examine(d, *ret_local);
+        return step;
+}
+
+enum data_step_result maria_history_permit_overtaking(struct data_context *d, struct gtid next)
+{
+        const struct maria_engine *m = maria_get_engine(d);
+        struct gtid local;
+
+        if (gtid_set_get(&m->state.binlog_pos, next.domain).sequence < next.sequence ||
+            gtid_history_contains(m->history.local, next))
+                return DATA_STEP_FAILED;
+        return examine_local_writes(d, &m->state.binlog_pos, m->history.local, &local);
 }
 
 enum data_step_result maria_history_verify_for_promotion(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        struct gtid_set written, applied;
+        struct gtid local;
 
         if (d->desired.begin != DATA_START_VERIFIED || !m->state.slave.configured)
                 return DATA_STEP_DONE;
-        if (!query_positions(m, &written, &applied))
+        if (m->history.as_replica_history == NULL || !maria_history_refresh(m))
                 return data_fail_step(d, "cannot verify the GTID history before the promotion: %s",
                                       m->sql_error);
-        for (uint8_t i = 0; i < m->history.as_replica.count; i++) {
-                if (was_replicated(m, &applied, m->history.as_replica.entry[i]))
-                        continue;
-                reject_transaction(d, m->history.as_replica.entry[i], true);
-                data_set_status(d, "cannot become the primary: %s", m->clone_reason);
-                return DATA_STEP_PENDING;
-        }
-        return DATA_STEP_DONE;
+        enum data_step_result step =
+                examine_local_writes(d, &m->history.as_replica, m->history.as_replica_history, &local);
+        if (step != DATA_STEP_FAILED)
+                return step;
+        m->tables_differ = true;
+        reject_transaction(d, local, true);
+        data_set_status(d, "cannot become the primary: %s", m->clone_reason);
+        return DATA_STEP_PENDING;
 }

@@ -53,7 +53,8 @@ enum data_step_result maria_promote(struct data_context *d)
 
         if (step != DATA_STEP_DONE)
                 return step;
-        if (!maria_update_recovery_id(d) || !maria_execute(m, "set global rpl_semi_sync_slave_enabled = 0") ||
+        if (!maria_update_recovery_id(d) ||
+            !maria_execute(m, "set global rpl_semi_sync_slave_enabled = 0, global gtid_strict_mode = 1") ||
             !maria_execute(m, "set global server_id = %u", maria_random_id()) || !maria_prepare_semisync(d))
                 return data_fail_step(d, "cannot promote the server: %s", m->sql_error);
         if (!maria_record_promotion(d))

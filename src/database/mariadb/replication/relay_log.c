@@ -3,6 +3,7 @@
  * A server that replicates by GTID deletes its relay log when replication starts, and fetches the
  * transactions again. If the primary is gone, the relay log is their only copy. They are therefore applied
  * first, by their position in the relay log. If that is impossible, the replica stops being synchronous. */
+#include "database/mariadb/replication/history.h"
 #include "database/mysql_family/family.h"
 #include "database/mysql_family/replication/binlog.h"
 
@@ -32,6 +33,7 @@ struct relay_search {
         /* Offset in `file` of the transaction that is being examined; 0 if all transactions so far are
          * applied. */
         uint64_t offset;
+        struct gtid gtid;
         bool single_statement; /* The transaction is a single statement without a COMMIT. */
         bool found;
         bool interrupted; /* The connection to the server failed, so the search must be repeated. */
@@ -42,10 +44,14 @@ struct relay_search {
  *
  * Besides gtid_slave_pos, the replica's own binary log is checked, because after a crash it can be one
  * statement ahead. There, only an exact match of the GTID counts. Comparing sequence numbers would not do,
- * because a local write on the replica takes the sequence number of the primary's next transaction. */
+ * because a local write on the replica takes the sequence number of the primary's next transaction. The
+ * primary's log can have such a pair too (local_gtids.h), so numbers count only within one server ID. */
 static bool is_gtid_applied(const struct maria_engine *m, struct gtid g)
 {
-        return gtid_set_includes(&m->state.slave_pos, &(struct gtid_set){.count = 1, .entry = {g}}) ||
+        struct gtid last = gtid_set_get(&m->state.slave_pos, g.domain);
+
+        return (last.sequence >= g.sequence &&
+                (last.server == g.server || gtid_history_contains(m->history.local, g))) ||
                gtid_set_ends_with(&m->state.binlog_pos, g);
 }
 
@@ -82,6 +88,7 @@ static void examine_gtid_event(struct maria_engine *m, const char *file, MYSQL_R
         }
         text_copy(s->file, sizeof(s->file), file);
         s->offset = strtoull(row[1], NULL, 10);
+        s->gtid = one.entry[0];
         s->single_statement = strncmp(row[5], "BEGIN", 5) != 0;
 }
 
@@ -215,14 +222,10 @@ static void search_orphaned_relay_files(struct data_context *d, struct relay_sea
 static struct relay_search find_unapplied_transaction(struct data_context *d, const char *ignored)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char applied[GTID_TEXT_SIZE];
         struct relay_search s = {.ignored = ignored};
 
-        /* Read the applied position again, because the SQL thread may have advanced it since maria_inspect()
-         * read it. */
-        if (!maria_query_string(m, applied, sizeof(applied), "select @@global.gtid_slave_pos"))
+        if (!maria_history_refresh(m))
                 return (struct relay_search){.interrupted = true};
-        gtid_set_parse(applied, &m->state.slave_pos);
         if (m->state.slave.configured)
                 search_indexed_relay_files(d, &s);
         else
@@ -309,6 +312,26 @@ static enum data_step_result abandon_relay_log(struct data_context *d, const cha
         return d->observed.data == DATA_REPLICA_VERIFIED ? DATA_STEP_PENDING : DATA_STEP_DONE;
 }
 
+/* Strict mode stops the SQL thread at a transaction that has been applied already. It is therefore off only for a
+ * single transaction that `overtakes` another. */
+static bool start_applying(struct maria_engine *m, const struct relay_search *s, bool overtakes)
+{
+        unsigned long long offset = s->offset;
+
+        if (!maria_execute(m, "set global slave_parallel_threads = 0, global gtid_strict_mode = %d",
+                           !overtakes) ||
+            !maria_execute(
+                    m,
+                    "change master to master_use_gtid = no, master_delay = 0, relay_log_file = '%s', relay_log_pos = %llu",
+                    s->file, offset))
+                return false;
+        return overtakes ? maria_execute(
+                                   m,
+                                   "start slave sql_thread until relay_log_file = '%s', relay_log_pos = %llu",
+                                   s->file, offset + 1)
+                         : maria_execute(m, "start slave sql_thread");
+}
+
 /* The search for unapplied transactions is repeated until it finds none, because parallel workers may have
  * applied transactions out of order and left some out. A single thread applies the log, because starting
  * parallel workers at a relay log position crashes the server. Any replication delay is removed. */
@@ -336,12 +359,10 @@ enum data_step_result maria_apply_relay_log(struct data_context *d)
          * maria_relay_prepare_discard() prevents a promotion until then. */
         if (failed && d->desired.goal != DATA_GOAL_PRIMARY)
                 return DATA_STEP_DONE;
-        if (!maria_execute(m, "set global slave_parallel_threads = 0") ||
-            !maria_execute(
-                    m,
-                    "change master to master_use_gtid = no, master_delay = 0, relay_log_file = '%s', relay_log_pos = %llu",
-                    s.file, (unsigned long long)s.offset) ||
-            !maria_execute(m, "start slave sql_thread")) {
+        enum data_step_result overtaking = maria_history_permit_overtaking(d, s.gtid);
+        if (overtaking == DATA_STEP_PENDING)
+                return overtaking;
+        if (!start_applying(m, &s, overtaking == DATA_STEP_DONE)) {
                 if (m->sql_code == ER_MASTER_INFO || m->sql_code == ER_RELAY_LOG_INIT)
                         return abandon_relay_log(d, m->sql_error);
                 return data_fail_step(d, "cannot apply the relay log: %s", m->sql_error);

@@ -39,6 +39,13 @@ bool maria_change_source(struct data_context *d, uint8_t node, const char *user,
                maria_execute(m, "start slave");
 }
 
+/* In strict mode, a local FLUSH would stop replication (local_gtids.h). Restarting it after the error is not safe,
+ * because the error can come after a statement has changed a table that cannot be rolled back. */
+static bool allow_overtaking(struct maria_engine *m)
+{
+        return maria_execute(m, "set global gtid_strict_mode = 0");
+}
+
 /* Configures and starts replication from the primary. Parallel replication is enabled, because a single
  * thread waits for the disk after each transaction and falls behind concurrent clients. */
 static enum data_step_result start_replication(struct data_context *d, const char *user)
@@ -60,8 +67,8 @@ static enum data_step_result start_replication(struct data_context *d, const cha
         int r = maria_save_replica_role(d);
         if (r != 0)
                 return data_fail_state_write(d, r);
-        bool stopped =
-                (!m->state.slave.io_running || maria_stop_io_thread(m)) && maria_execute(m, "stop slave");
+        bool stopped = (!m->state.slave.io_running || maria_stop_io_thread(m)) &&
+                       maria_execute(m, "stop slave") && allow_overtaking(m);
         step = stopped ? maria_history_advance_slave_position(d) : DATA_STEP_FAILED;
         if (step == DATA_STEP_PENDING)
                 return maria_wait_for_promotion(d);
@@ -172,6 +179,8 @@ static enum data_step_result handle_divergence(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         if (m->primary_was_promoted) {
+                if (maria_history_rewind_slave_position(d))
+                        return DATA_STEP_PENDING;
                 describe_divergence(d, why);
                 return maria_clone_from_primary(d, why);
         }
@@ -301,6 +310,9 @@ static enum data_step_result replicate_from_primary(struct data_context *d)
         }
         if (!same || !s->uses_gtid || !is_replication_config_current(d, user))
                 return start_replication(d, user);
+        if (m->state.gtid_strict_mode && !allow_overtaking(m))
+                return data_fail_step(d, "cannot turn gtid_strict_mode off on this replica: %s",
+                                      m->sql_error);
         if (!s->sql_running)
                 return restart_sql_thread(d);
         return s->io_connected ? report_replicating(d) : handle_io_thread_state(d);

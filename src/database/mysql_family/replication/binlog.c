@@ -8,11 +8,14 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/text.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
@@ -147,23 +150,82 @@ static int read_gtid_list(struct binlog_reader *r, uint32_t size)
         return 0;
 }
 
-/* Returns true if a query event holds FLUSH, ANALYZE TABLE or OPTIMIZE TABLE. The event has 13 fixed bytes,
- * then status variables, the NUL-terminated database name, and the statement. Byte 8 is the length of the
- * name; bytes 11 and 12 are the length of the variables. */
-static bool is_maintenance_statement(FILE *file, uint32_t size)
+/* Skips spaces and comments, and the opening of a comment that every supported server executes. Any other executable
+ * comment is left in place, and so matches no keyword. */
+static const char *skip_comments(const char *at)
 {
-        static const char *const commands[] = {"flush ", "analyze table ", "optimize table "};
-        uint8_t fixed[13];
-        char text[16] = "";
+        for (;;) {
+                at += strspn(at, " \t\r\n");
+                if (text_starts_with(at, "/*!") && strtoul(at + 3, NULL, 10) < 50700)
+                        at += 3 + strspn(at + 3, "0123456789");
+                else if (text_starts_with(at, "/*") && at[2] != '!' && at[2] != 'M' &&
+                         strstr(at + 2, "*/") != NULL)
+                        at = strstr(at + 2, "*/") + 2;
+                else if (at[0] == '#' || (text_starts_with(at, "--") && isspace((unsigned char)at[2])))
+                        at += strcspn(at, "\n");
+                else
+                        return at;
+        }
+}
 
-        if (size < sizeof(fixed) || fread(fixed, sizeof(fixed), 1, file) != 1 ||
-            fseeko(file, (off_t)read_little_endian(fixed + 11, 2) + fixed[8] + 1, SEEK_CUR) == -1 ||
-            fread(text, 1, sizeof(text) - 1, file) == 0)
+static bool is_name_character(char c)
+{
+        return isalnum((unsigned char)c) || c == '_' || c == '$' || (unsigned char)c >= 0x80;
+}
+
+/* Advances `at` if the next word is `keyword`. */
+static bool skip_keyword(const char **at, const char *keyword)
+{
+        const char *word = skip_comments(*at);
+        size_t n = strlen(keyword);
+
+        if (strncasecmp(word, keyword, n) != 0 || is_name_character(word[n]))
                 return false;
-        for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
-                if (strncasecmp(text, commands[i], strlen(commands[i])) == 0)
-                        return true;
-        return false;
+        *at = word + n;
+        return true;
+}
+
+/* Skips a name such as shop.`old orders`. */
+static const char *skip_name(const char *at)
+{
+        bool quoted = false;
+
+        for (at = skip_comments(at);
+             *at != '\0' && (quoted || *at == '`' || *at == '.' || is_name_character(*at)); at++)
+                quoted = quoted != (*at == '`');
+        return at;
+}
+
+/* REPAIR is absent, because it can discard rows. ANALYZE also precedes statements that it executes. */
+bool binlog_is_maintenance_statement(const char *text)
+{
+        if (skip_keyword(&text, "use")) {
+                text = skip_name(text);
+                text += *text == ';';
+        }
+        if (skip_keyword(&text, "flush"))
+                return true;
+        bool alters = skip_keyword(&text, "alter");
+        if (alters && !skip_keyword(&text, "table"))
+                return false;
+        text = alters ? skip_name(text) : text;
+        if (!skip_keyword(&text, "analyze") && !skip_keyword(&text, "optimize"))
+                return false;
+        return alters ? skip_keyword(&text, "partition")
+                      : skip_keyword(&text, "table") || skip_keyword(&text, "tables");
+}
+
+/* Returns true if a query event holds a maintenance statement. The event has 13 fixed bytes, then status
+ * variables, the NUL-terminated database name, and the statement. Byte 8 is the length of the name; bytes 11
+ * and 12 are the length of the variables. */
+static bool is_maintenance_event(FILE *file, uint32_t size)
+{
+        uint8_t fixed[13];
+        char text[256] = "";
+
+        return size >= sizeof(fixed) && fread(fixed, sizeof(fixed), 1, file) == 1 &&
+               fseeko(file, (off_t)read_little_endian(fixed + 11, 2) + fixed[8] + 1, SEEK_CUR) == 0 &&
+               fread(text, 1, sizeof(text) - 1, file) > 0 && binlog_is_maintenance_statement(text);
 }
 
 static int read_event(struct binlog_reader *r, const uint8_t head[static EVENT_HEADER_SIZE], uint32_t size)
@@ -181,7 +243,7 @@ static int read_event(struct binlog_reader *r, const uint8_t head[static EVENT_H
         default:
                 if (r->current != NULL && !r->current->changes_data)
                         r->current->changes_data =
-                                head[4] != EVENT_TYPE_QUERY || !is_maintenance_statement(r->file, size);
+                                head[4] != EVENT_TYPE_QUERY || !is_maintenance_event(r->file, size);
                 return 0;
         }
 }

@@ -12,6 +12,10 @@
  * suffix, such as ".000001". */
 int binlog_find_newest(const char *index, const char *base, char ret_path[static BINLOG_PATH_SIZE]);
 
+/* Returns true for a maintenance statement: FLUSH, or ANALYZE or OPTIMIZE of tables or partitions. The server logs
+ * these, although they change no data. `text` may begin with "use DATABASE;", as in SHOW BINLOG EVENTS. */
+bool binlog_is_maintenance_statement(const char *text);
+
 struct binlog_end_state {
         bool unclean; /* The file is not marked as closed cleanly. */
         struct gtid_set position;
@@ -26,8 +30,7 @@ struct binlog_divergence {
         /* Offset of the first transaction that the other server lacks; 0 if the file has none. */
         off_t first_offset;
         bool in_earlier_files; /* The other server also lacks transactions from earlier log files. */
-        /* The transactions that the other server lacks include more than FLUSH, ANALYZE and OPTIMIZE
-         * statements. */
+        /* The transactions that the other server lacks include more than maintenance statements. */
         bool changes_data;
 };
 

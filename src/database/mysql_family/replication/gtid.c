@@ -14,6 +14,13 @@ static const struct gtid *find_domain(const struct gtid_set *s, uint32_t domain)
         return NULL;
 }
 
+struct gtid gtid_set_get(const struct gtid_set *s, uint32_t domain)
+{
+        const struct gtid *last = find_domain(s, domain);
+
+        return last != NULL ? *last : (struct gtid){.domain = domain};
+}
+
 bool gtid_set_add(struct gtid_set *s, struct gtid g)
 {
         struct gtid *same = (struct gtid *)find_domain(s, g.domain);
@@ -129,16 +136,23 @@ uint64_t gtid_set_sequence_sum(const struct gtid_set *s)
         return sum;
 }
 
-/* Reads the next entry of a history. Returns false at its end. */
-static bool next_history_entry(const char **at, struct gtid *ret)
+bool gtid_history_next(const char **at, struct gtid *ret)
 {
         *at = skip_whitespace(*at + (**at == ','));
         return parse_gtid(at, ret);
 }
 
+uint64_t gtid_history_sequence(const char *history, struct gtid of)
+{
+        for (struct gtid last; history != NULL && gtid_history_next(&history, &last);)
+                if (last.domain == of.domain && last.server == of.server)
+                        return last.sequence;
+        return 0;
+}
+
 bool gtid_history_contains(const char *history, struct gtid g)
 {
-        for (struct gtid last; next_history_entry(&history, &last);)
+        for (struct gtid last; history != NULL && gtid_history_next(&history, &last);)
                 if (last.domain == g.domain && last.server == g.server)
                         return last.sequence >= g.sequence;
         return false;
@@ -169,7 +183,7 @@ static struct domain_summary summarize_domain(const char *history, struct gtid o
 {
         struct domain_summary s = {.lowest_sequence = UINT64_MAX};
 
-        for (struct gtid g; next_history_entry(&history, &g);) {
+        for (struct gtid g; gtid_history_next(&history, &g);) {
                 if (g.domain != of.domain)
                         continue;
                 if (!s.exists || g.sequence > s.last.sequence)
@@ -208,7 +222,7 @@ bool gtid_history_find_missing(const struct gtid_comparison *c, struct gtid *ret
         size_t n = 0;
 
         ret_forgotten[0] = '\0';
-        for (struct gtid g; next_history_entry(&at, &g);) {
+        for (struct gtid g; gtid_history_next(&at, &g);) {
                 if (gtid_history_contains(c->primary, g))
                         continue;
                 if (!is_forgotten(c, g)) {

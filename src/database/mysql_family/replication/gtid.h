@@ -25,6 +25,8 @@ struct gtid_set {
 bool gtid_set_parse(const char *text, struct gtid_set *ret_set);
 /* Formats the set and returns `text`. Domains that do not fit are omitted entirely. */
 const char *gtid_set_format(const struct gtid_set *s, char *text, size_t size);
+/* Returns the last transaction of the domain. Its sequence number is 0 if there is none. */
+struct gtid gtid_set_get(const struct gtid_set *s, uint32_t domain);
 /* Adds `g` unless the set has a later transaction of its domain. Returns false if the set is full. */
 bool gtid_set_add(struct gtid_set *s, struct gtid g);
 void gtid_set_merge(struct gtid_set *s, const struct gtid_set *other);
@@ -35,8 +37,12 @@ bool gtid_set_includes(const struct gtid_set *s, const struct gtid_set *other);
 uint64_t gtid_set_sequence_sum(const struct gtid_set *s);
 /* Returns true if a server has executed the transaction `g`. `history` is the server's gtid_binlog_state,
  * which lists the last transaction of each pair of domain and server ID. It has the format of a set, but no
- * size limit. */
+ * size limit. NULL is an empty history. */
 bool gtid_history_contains(const char *history, struct gtid g);
+/* Returns the last sequence number that the history has for the domain and the server ID of `of`, or 0. */
+uint64_t gtid_history_sequence(const char *history, struct gtid of);
+/* Reads the next entry of a history, and advances `at`. Returns false at its end. */
+bool gtid_history_next(const char **at, struct gtid *ret);
 /* Returns true if `g` is exactly the last transaction of its domain in the set. */
 bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g);
 /* Returns true if the set ends with `g`, or with a later transaction of its domain. */

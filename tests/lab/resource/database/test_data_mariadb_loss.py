@@ -102,7 +102,8 @@ def test_a_local_write_does_not_pass_for_a_transaction_of_the_primary(group):
     alpha.ask("create table shop.orders (n int)")
     wait_for(lambda: beta.ask("show tables like 'orders'"), WAIT, beta.story)
     beta.close()
-    beta.ask("flush privileges")
+    beta.ask("stop slave sql_thread")
+    beta.ask("insert into shop.orders values (2)")
     alpha.ask("insert into shop.orders values (1)")
     alpha.kill()
     beta.start()
@@ -111,21 +112,38 @@ def test_a_local_write_does_not_pass_for_a_transaction_of_the_primary(group):
     assert beta.ask("select @@read_only") == ((1,),)
 
 
+def fall_behind_purged_logs(g, primary, replica):
+    """Causes a full copy of a replica that has no change of its own."""
+    def purge():
+        primary.ask("flush binary logs")
+        primary.ask("purge binary logs to %s", primary.ask("show master status")[0][0])
+        return len(primary.ask("show binary logs")) == 1
+    g.leave(replica)
+    replica.want("follow")
+    replica.until("has stopped receiving", text="read-only; waiting for a primary")
+    primary.ask("insert into orders values ('on both')")
+    wait_for(purge, WAIT, primary.story, pause=0.5)
+    g.tell()
+
+
 def test_diverged_data_is_preserved_and_never_synchronous(group):
     """Data with rows of its own survives later copies. When haven stops taking copies, the replica stops acknowledging."""
     g, alpha, beta = start_pair(group)
     alpha.ask("create table shop.orders (note text)")
     wait_for(lambda: beta.ask("show tables like 'orders'"), WAIT, beta.story)
-    for count, statement in enumerate(["insert into orders values ('only on beta')", "flush privileges", "analyze table orders"], 1):
+    for count in 1, 2, 3:
         beta.until("replicates", text="replicating from alpha")
-        beta.ask(statement)
+        if count == 1:
+            beta.ask("insert into orders values ('only on beta')")
+        else:
+            fall_behind_purged_logs(g, alpha, beta)
         rejoin_with_a_new_copy(g, beta, count)
     [kept] = glob.glob(beta.data + "/.haven/kept-*")
     beta.says(kept)
     with open(kept + "/shop/orders.ibd", "rb") as f:
         assert b"only on beta" in f.read()
     beta.until("replicates", text="replicating from alpha")
-    beta.ask("flush privileges")
+    beta.ask("insert into orders values ('only on beta')")
     beta.says("full copies of the primary's data did not fix this problem")
     beta.until("is not synchronous", data="stale")
     alpha.until("gets no acknowledgements", answers=[], complete=[])

@@ -81,6 +81,11 @@ def private(c, name, pattern):
     return c.machine(name).run("sh", "-c", "ls -d %s/.haven/%s" % (DATA, pattern), check=False).stdout.split()
 
 
+def write_to_replica(c, machine, statement):
+    """haven turns super_read_only on again, and may be faster."""
+    wait(c, lambda: try_to_ask(machine, "set global super_read_only = 0", statement) is not None, "the replica is written to")
+
+
 def customers(machine):
     return {name for name, in try_to_ask(machine, "select name from shop.customers") or ()}
 
@@ -292,12 +297,65 @@ def test_an_administrator_intervenes(start):
     wait_synchronous(c)
     assert said(c, "beta", COPIED) == 1
 
-    ask(beta, "flush privileges")  # super_read_only permits this, and it gets a GTID.
+    ask(beta, "flush privileges")
+    write_to_replica(c, beta, "insert into shop.customers values ('local')")
+    try_to_ask(beta, "flush privileges")
     wait_said(c, "beta", "has transactions that alpha lacks")
     wait_said(c, "beta", "finished copying", 2)
     wait_synchronous(c)
     wait_until_equal(c, "shop.customers")
     assert ask(beta, "select @@max_connections") == ((77,),), "a full copy keeps the node's persisted variables"
+
+
+def log_numbers(machine):
+    return [int(name.rpartition(".")[2]) for name, *_ in ask(machine, "show binary logs")]
+
+
+def test_maintenance_on_the_replica_causes_no_copy(start):
+    c = start()
+    alpha, beta = c.machines()
+    with connect(alpha) as backup:  # The lock delays the adoption, so the request can be seen.
+        backup.cursor().execute("flush tables with read lock")
+        [(uuid,)] = ask(beta, "flush privileges", "select @@server_uuid")
+        wait(c, lambda: ask(alpha, "select is_used_lock('haven:empty:%s:1')" % uuid)[0][0] or said(c, "beta", COPIED) > 1, "beta reacts")
+        assert said(c, "beta", COPIED) == 1
+    before = ask(beta, "select @@global.gtid_executed")
+    for statement in ("flush privileges", "flush status", "flush tables", "/* nightly */ flush error logs", "flush logs",
+                      "analyze table shop.customers", "optimize table shop.customers", "check table shop.customers"):
+        try_to_ask(beta, statement)  # super_read_only refuses some.
+    write_to_replica(c, beta, "optimize table shop.customers")
+    beta.run(mysql_servers.PROGRAMS + "/mysqladmin", "--no-defaults", "-S", "/mnt/mysqld.sock", "reload", "flush-logs", "flush-status",
+             "flush-tables")
+    assert ask(beta, "select @@global.gtid_executed") != before
+    ask(alpha, "insert into shop.customers values ('second')")
+    wait_until_equal(c, "shop.customers")
+
+    # alpha has adopted the GTIDs, so it needs none of beta's logs.
+    ask(beta, "purge binary logs to '%s'" % ask(beta, "flush binary logs", "show binary logs")[-1][0])
+    c.move_when_fit(GROUP, "beta")
+    wait_synchronous(c)
+    ask(alpha, "flush privileges")
+    c.power_cut("beta")
+    c.wait_group(GROUP, "alpha", timeout=PATIENCE)
+    ask(alpha, "insert into shop.customers values ('third')")
+    c.power_on("beta")
+    wait_synchronous(c)
+    wait_until_equal(c, "shop.customers")
+    assert (said(c, "alpha", COPIED), said(c, "beta", COPIED)) == (0, 1)
+
+
+def test_a_copy_with_a_power_cut_reuses_no_name_of_a_binary_log(start):
+    c = start()
+    beta = c.machine("beta")
+    ask(beta, *["flush binary logs"] * 3)
+    highest = max(log_numbers(beta))
+    write_to_replica(c, beta, "insert into shop.customers values ('local')")
+    wait_said(c, "beta", "finished copying", 2)
+    c.power_cut("beta")
+    c.power_on("beta")
+    wait(c, lambda: replicates(c, "beta", "alpha"), "beta replicates")
+    wait_until_equal(c, "shop.customers")
+    assert min(log_numbers(beta)) > highest
 
 
 def test_scheduled_events_run_on_the_primary_only(start):

@@ -70,6 +70,10 @@ MYSQL_RES *maria_query(struct maria_engine *of, const char *format, ...)
 {
         return NULL;
 }
+bool maria_quote(const char *name, char quote, char *to, size_t size)
+{
+        return false;
+}
 int maria_detect_version(const struct data_settings *s, const char *server, unsigned *ret_version,
                          char why[static DATA_TEXT_SIZE])
 {

@@ -157,6 +157,45 @@ static void test_surplus(void **state)
         assert_true(end.position.count == 1 && gtid_set_ends_with(&end.position, (struct gtid){0, 9, 7}));
 }
 
+static void test_maintenance_statements(void **state)
+{
+        static const char *const maintenance[] = {"FLUSH PRIVILEGES",
+                                                  "use `a``; b`; flush\ttables t",
+                                                  "use shop; /* x */ -- y\n# z\nFlush status",
+                                                  "/*! FLUSH PRIVILEGES */",
+                                                  "/*!40101 flush logs */",
+                                                  "analyze table`t`",
+                                                  "OPTIMIZE  TABLES a, b",
+                                                  "alter table s.`t t` analyze partition all",
+                                                  "ALTER TABLE t OPTIMIZE PARTITION p0"};
+        static const char *const others[] = {"",
+                                             "BEGIN",
+                                             "flushed",
+                                             "use `flush`; drop table t",
+                                             "use `; flush ",
+                                             "/* flush */ drop table t",
+                                             "/* flush",
+                                             "-- flush",
+                                             "/*!999999 flush */ drop table t",
+                                             "/*M! drop table */ flush",
+                                             "/*! drop table */ flush",
+                                             "analyze delete from t",
+                                             "analyze tablet",
+                                             "repair table t",
+                                             "alter table t",
+                                             "alter table `t analyze partition ` add c int",
+                                             "alter table t truncate partition all",
+                                             "alter table t rebuild partition all",
+                                             "alter view analyze partition"};
+
+        for (size_t i = 0; i < ARRAY_SIZE(maintenance); i++)
+                if (!binlog_is_maintenance_statement(maintenance[i]))
+                        fail_msg("rejected: %s", maintenance[i]);
+        for (size_t i = 0; i < ARRAY_SIZE(others); i++)
+                if (binlog_is_maintenance_statement(others[i]))
+                        fail_msg("accepted: %s", others[i]);
+}
+
 static void test_incomplete_last_event(void **state)
 {
         struct log log = new_log(0);
@@ -246,9 +285,13 @@ static void test_history_containment(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_end_of_log), cmocka_unit_test(test_index),
-                cmocka_unit_test(test_surplus),    cmocka_unit_test(test_incomplete_last_event),
-                cmocka_unit_test(test_tables),     cmocka_unit_test(test_history_containment),
+                cmocka_unit_test(test_end_of_log),
+                cmocka_unit_test(test_index),
+                cmocka_unit_test(test_surplus),
+                cmocka_unit_test(test_maintenance_statements),
+                cmocka_unit_test(test_incomplete_last_event),
+                cmocka_unit_test(test_tables),
+                cmocka_unit_test(test_history_containment),
         };
 
         return cmocka_run_group_tests(tests, enter_place, remove_place);

@@ -25,7 +25,8 @@ if mariadb.found()
                                         '../../../../src/database/mysql_family/crash_detection.c', '../../../../src/database/mysql_family/directory.c', '../../../../src/database/mysql_family/replication/gtid.c',
                                         '../../../../src/database/mysql_family/clone/preserve_data.c', '../../../../src/database/mariadb/table_scan.c',
                                         '../../../../src/database/mysql_family/outside_run.c', '../../../../src/database/mariadb/recovery.c',
-                                        '../../../../src/database/mariadb/replication/history.c', '../../../../src/database/mysql_family/config/validate.c',
+                                        '../../../../src/database/mariadb/replication/history.c', '../../../../src/database/mariadb/replication/local_gtids.c',
+                                        '../../../../src/database/mysql_family/replication/maintenance.c', '../../../../src/database/mysql_family/config/validate.c',
                                         dependencies: [child_blocking, data_ipc, cmocka, mariadb.as_system()]))
   test('data-mariadb', executable('test-data-mariadb', 'mariadb_test.c', '../../../../src/database/mysql_family/replication/binlog.c', '../../../../src/database/mysql_family/replication/gtid.c',
                                   '../../../../src/database/mysql_family/directory.c', '../../../../src/database/mariadb/table_scan.c',

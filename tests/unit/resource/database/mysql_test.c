@@ -46,6 +46,10 @@ static uint64_t count_missing(const char *set, const char *other, const char *pr
         assert_true(mysqld_gtids_add_text(&a, set) && mysqld_gtids_add_text(&b, other));
         uint64_t n = mysqld_gtids_count_missing(&a, &b, prefix);
         assert_int_equal(mysqld_gtids_include(&a, &b), mysqld_gtids_count_missing(&a, &b, "") == 0);
+        uint64_t all = mysqld_gtids_count_missing(&a, &b, "");
+        mysqld_gtids_subtract(&b, &a);
+        assert_int_equal(mysqld_gtids_size(&b), all);
+        assert_int_equal(mysqld_gtids_count_missing(&a, &b, ""), all);
         mysqld_gtids_clear(&a);
         mysqld_gtids_clear(&b);
         return n;
@@ -56,6 +60,7 @@ static void test_gtid_sets_are_compared_exactly(void **state)
         assert_int_equal(count_missing("", "", ""), 0);
         assert_int_equal(count_missing(A ":1-5", A ":1-5", ""), 0);
         assert_int_equal(count_missing(A ":1-5:7-100", A ":1-8", ""), 1);
+        assert_int_equal(count_missing(A ":2:4-5:9", A ":1-10", ""), 6);
         assert_int_equal(count_missing(A ":1-100", A ":1-3,\n" B ":1-2", ""), 2);
         assert_int_equal(count_missing("", A ":1-3,\n" B ":1-2", "bbbb"), 2);
         assert_int_equal(count_missing(A ":1-100", A ":1-3:nightly:1-4", ""), 4);
