@@ -75,6 +75,7 @@ if mariadb.found()
                      'mysql/server.c', 'mysql/sessions.c', 'mysql/strict_mode.c', 'mysql/table_scan.c'),
     'dependencies': maria,
   }}
+  install_data('mariadb/haven-replay-binlog', install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')
   # Clones the data to a node that has none.
   helpers += {'haven-data-copy': {
     'sources': files('mysql_family/directory.c', 'mariadb/clone/encrypted_stream.c', 'mariadb/clone/transfer.c'),

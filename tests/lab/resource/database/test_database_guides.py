@@ -20,12 +20,12 @@ class Reader:
     """Unlike the tutorials, a guide has commands that must run only once, continued lines, files and a point in time."""
 
     def __init__(self, servers):
-        self.play, self.times = servers, {}
+        self.play, self.replaced = servers, {}
 
     def sh(self, step):
         lines = "\n".join(step.body).replace("\\\n", "").split("\n")
         for line in lines:
-            for written, real in self.times.items():
+            for written, real in self.replaced.items():
                 line = line.replace(written, real)
             for host in self.play.hosts(step.head):
                 done = self.type(host, line)
@@ -46,12 +46,15 @@ class Reader:
         """The guide's point in time becomes the next full second."""
         second = int(time.time()) + 1
         wait_for(lambda: time.time() > second + 1, 5, "that second has passed", 0.1)
-        self.times[step.head.removeprefix("time ")] = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second))
+        self.replaced[step.head.removeprefix("time ")] = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second))
 
-    def follow(self, path):
+    def follow(self, path, begin=None, end=None):
+        """Executes the steps from the one that contains `begin`, and stops before the one that contains `end`."""
+        steps = page.steps(path)
+        first, last = [next(i for i, step in enumerate(steps) if text in "\n".join(step.body)) if text else None for text in (begin, end)]
         kinds = {"sh": self.sh, "text": self.play.text, "ini": self.ini, "hand": self.hand}
         try:
-            for step in page.steps(path):
+            for step in steps[first:last]:
                 kinds[step.kind](step)
         except (AssertionError, TimeoutError):
             print(self.play.story())
@@ -68,7 +71,7 @@ def wait_synchronous(servers):
     wait_for(lambda: all(copy["counts"] for copy in servers.status("db1")["groups"][0]["copies"]), 120, servers.story, 0.5)
 
 
-def test_postgresql(play):
+def start_postgresql(play):
     require("pgbackrest")
     tutorial.install_postgresql(play, "db1")
     tutorial.use(play.server["db1"])
@@ -76,9 +79,9 @@ def test_postgresql(play):
         if step.kind == "hand":
             break
         {"sh": play.sh, "text": play.text, "haven": play.haven}[step.kind](step)
-    Reader(play).follow("docs/database-maintenance.md")
-    assert "coffee" in play.server["db1"].sh("cat /var/tmp/shop.sql").stdout
 
+
+def share_repository(play):
     wait_synchronous(play)
     play.server["db1"].sh("haven move shop-db db1")
     wait_synchronous(play)
@@ -89,12 +92,33 @@ def test_postgresql(play):
             install -d -o postgres -g postgres %s /var/lib/pgbackrest /var/log/pgbackrest /etc/pgbackrest/conf.d
             mount --bind %s /var/lib/pgbackrest
             printf '[global]\\nlock-path=/run/postgresql/pgbackrest\\n' >/etc/pgbackrest/conf.d/lab.conf""" % (repository, repository))
+
+
+def test_postgresql(play):
+    start_postgresql(play)
+    Reader(play).follow("docs/database-maintenance.md")
+    assert "coffee" in play.server["db1"].sh("cat /var/tmp/shop.sql").stdout
+    share_repository(play)
     Reader(play).follow("docs/backup-postgresql.md")
     assert play.server["db2"].sh("ls -d /var/lib/postgresql/*/main.haven-[os]*").stdout, "the discarded writes are kept"
     play.lab.power_cut(play.server["db1"].machine)
     select = 'psql -h 192.168.0.111 -U shop -Atq -c "insert into orders values (\'milk\')" -c "select * from orders" shop'
     wait_for(lambda: [play.status("db2")["groups"][0][key] for key in ("state", "node")] == ["started", "db2"], 60, play.story)
     assert play.client.run("sh", "-c", select).stdout.split() == ["coffee", "tea", "cocoa", "milk"]
+
+
+def test_postgresql_recovery_fails_at_a_gap_in_the_archive(play):
+    start_postgresql(play)
+    share_repository(play)
+    guide, reader, db1 = "docs/backup-postgresql.md", Reader(play), play.server["db1"]
+    reader.follow(guide, end="delete from orders")
+    lost = play.server["db2"].sh("cd /; runuser -u postgres -- psql -Atc 'select pg_walfile_name(pg_switch_wal())'").stdout.strip()
+    reader.follow(guide, "delete from orders", "--type=time")
+    db1.sh("rm /var/lib/pgbackrest/archive/shop/*/*/%s-*" % lost)
+    with pytest.raises(AssertionError, match="haven database adopt") as failure:
+        reader.follow(guide, "--type=time")
+    assert "recovery ended before configured recovery target was reached" in str(failure.value)
+    assert play.status("db1")["groups"][0]["state"] != "started"
 
 
 def install_mariadb(server, sql):
@@ -107,7 +131,7 @@ def install_mariadb(server, sql):
         echo "%s" | runuser -u mysql -- mariadbd --bootstrap""".replace("lab.cnf", "/etc/mysql/mariadb.conf.d/lab.cnf") % sql)
 
 
-def test_mariadb(play):
+def start_mariadb(play):
     if missing("mariadb"):
         pytest.skip(missing("mariadb"))
     require("mariadb-binlog", "mariadb-admin")
@@ -124,6 +148,34 @@ def test_mariadb(play):
             {"sh": play.sh, "haven": play.haven}[step.kind](step._replace(body=lines))
     wait_for(lambda: play.server["db1"].sh("haven status", check=False).returncode == 0, 60, "havend runs")
     wait_synchronous(play)
-    Reader(play).follow("docs/backup-mariadb.md")
-    assert play.server["db1"].sh("mariadb -N -e 'select * from shop.orders'").stdout.split() == ["coffee", "cocoa"]
-    assert "might contain changes that no other node has" in play.server["db1"].sh("haven events -n 100").stdout
+
+
+def log_names(server):
+    return set(server.sh("mariadb -N -e 'show binary logs' | cut -f1").stdout.split())
+
+
+@pytest.mark.parametrize("incident", ["reload", "full copy"])
+def test_mariadb(play, incident):
+    """The incident happens on the replica, between the backup and the order that the recovery must bring back."""
+    start_mariadb(play)
+    guide, reader, (db1, db2) = "docs/backup-mariadb.md", Reader(play), (play.server[name] for name in NAMES)
+    reader.follow(guide, end="cocoa")
+    db1.sh("""mariadb -e "create table notes (what text); insert into notes values ('first')" shop""")
+    used = log_names(db2)
+    db2.sh("mariadb-admin reload" if incident == "reload" else "haven database rebuild shop-db db2", timeout=400)
+    db1.sh("""mariadb -e "insert into notes values ('second')" shop""")
+    wait_synchronous(play)
+    reader.follow(guide, "cocoa", "haven-replay-binlog")
+    if incident == "full copy":
+        assert not used & log_names(db2)
+        with pytest.raises(AssertionError, match="the binary logs do not continue from the end of the backup"):
+            reader.follow(guide, "haven-replay-binlog")
+        shutil.copytree(db1.root + "/var/lib/mysql", db2.root + "/var/backups/db1",
+                        ignore=lambda _, names: [name for name in names if not name.startswith("haven-bin.")])
+        reader.replaced["/var/lib/mysql/haven-bin."] = "/var/backups/db1/haven-bin."
+    used |= log_names(db2)
+    reader.follow(guide, "haven-replay-binlog")
+    rows = db1.sh("mariadb -N -e 'select * from orders; select * from notes' shop").stdout.split()
+    assert rows == ["coffee", "cocoa", "first", "second"]
+    assert "might contain changes that no other node has" in db1.sh("haven events -n 100").stdout
+    assert not used & log_names(db2)
