@@ -93,6 +93,27 @@ def test_a_power_cut_loses_nothing_and_the_old_one_comes_back(pair, rows):
     rows.check()
 
 
+def test_the_rows_that_asynchronous_replication_loses_are_reported(pair, rows):
+    """The negative control of the previous test."""
+    owner, other = pair.roles()
+    rows.check()
+    pair.guests[owner].run("drbdadm net-options --protocol=A files")
+    wait_for(lambda: all(" A r" in g.run("cat /proc/drbd").stdout for g in pair.guests.values()), 30, pair.story, 0.5)
+    rows.wait_more(pair.story)
+    with pair.lab.replication_held(pair.guests[owner]):
+        pair.guests[owner].kill()
+    pair.wait_on(other)
+    rows.wait_more(pair.story)
+    with pytest.raises(AssertionError, match="acknowledged rows are not there"):
+        rows.check()
+
+    rows.acks.clear()
+    pair.guests[other].run("drbdadm adjust files")
+    pair.guests[owner].boot()
+    pair.start(owner)
+    pair.wait_in_step(other)
+
+
 def lies_on(guest, table):
     """What its volume does from now on: a line of dmsetup's, where $size is its length and $where the place of its data."""
     guest.run("""[ -e /run/whole ] || dmsetup table vg0-files >/run/whole

@@ -2,10 +2,12 @@
 import glob
 import json
 import os
+import select
 import types
 
 import pytest
 
+import databases
 from explore import scenario
 from explore.client import Client
 from explore.expectation import OTHER_NODE_INTERVAL, Expectation
@@ -81,6 +83,24 @@ def asynchronous_commits(monkeypatch):
     monkeypatch.setenv("PGOPTIONS", "-c synchronous_commit=local")
 
 
+def commits_that_do_not_wait(monkeypatch):
+    """MariaDB and MySQL have no such setting for a session, and haven notices a global one. The client therefore takes a commit for
+    acknowledged as soon as the primary has logged it, which is when an asynchronous primary answers."""
+    def insert(engine, connection, number):
+        connection.ping(reconnect=True)
+        connection.cursor().execute(databases.MySQL.INSERT, (number,))
+        connection._execute_command(3, "commit")  # COM_QUERY
+        while not select.select([connection._sock], [], [], 0.05)[0]:
+            with engine.connect() as other:
+                if other.cursor().execute("select 1 from information_schema.processlist where id = %s and state like '%%semi-sync%%'",
+                                          (connection.thread_id(),)):
+                    connection._force_close()
+                    return True
+        return bool(connection._read_ok_packet())
+    for engine in databases.MariaDB, databases.MySQL:
+        monkeypatch.setattr(engine, "insert", insert)
+
+
 def no_arbiter(monkeypatch):
     monkeypatch.setattr(Site, "arbiter_text", lambda site: "")
 
@@ -117,6 +137,8 @@ def firewall_on_beta(monkeypatch):
 
 BROKEN = [
     ("safety", asynchronous_commits, plain_scenario("postgresql", POWER_CUT), "are lost"),
+    ("safety", commits_that_do_not_wait, plain_scenario("mariadb", POWER_CUT), "are lost"),
+    ("safety", commits_that_do_not_wait, plain_scenario("mysql", POWER_CUT), "are lost"),
     ("safety", no_arbiter, plain_scenario("process", ("partition", "owner", "both ways", 15)), "two nodes answered"),
     ("availability", no_restart, plain_scenario("process", ("crash", "owner", "killed", "judge")), "of the last event"),
     ("availability", no_resets, plain_scenario("process", POWER_CUT), "still waits"),
@@ -129,7 +151,8 @@ BROKEN = [
 ]
 
 
-@pytest.mark.parametrize("name, sabotage, s, text", BROKEN, ids=["%s-%s" % (row[0], row[1].__name__) for row in BROKEN])
+@pytest.mark.parametrize("name, sabotage, s, text", BROKEN,
+                         ids=["%s-%s-%s" % (row[0], row[1].__name__, row[2]["workloads"][0]) for row in BROKEN])
 def test_a_broken_setup_is_reported(monkeypatch, name, sabotage, s, text):
     sabotage(monkeypatch)
     if sabotage is not no_check:  # On a busy computer, the rule about 30 s of outage could report the fault first.
