@@ -88,10 +88,13 @@ static bool fail_too_large(struct scan *s)
 static json_t *encode(const char *data, size_t size)
 {
         size_t length = sodium_base64_encoded_len(size, BASE64);
-        auto_free char *text = malloc(length);
+        char *text = malloc(length);
+        json_t *value =
+                text ? json_string(sodium_bin2base64(text, length, (const uint8_t *)data, size, BASE64))
+                     : NULL;
 
-        return text ? json_string(sodium_bin2base64(text, length, (const uint8_t *)data, size, BASE64))
-                    : NULL;
+        free(text);
+        return value;
 }
 
 static void add_entry(struct scan *s, const char *path, const char *type, const struct stat *st,
@@ -306,9 +309,11 @@ static bool is_valid_owner(const json_t *owner)
 static bool is_valid_value(const json_t *value)
 {
         size_t size = 0;
-        auto_free char *data = file_tree_decode_value(value, &size);
+        char *data = file_tree_decode_value(value, &size);
+        bool is_valid = json_is_string(value) && data && size <= XATTR_SIZE_MAX;
 
-        return json_is_string(value) && data && size <= XATTR_SIZE_MAX;
+        free(data);
+        return is_valid;
 }
 
 static bool has_valid_attributes(const json_t *entry)

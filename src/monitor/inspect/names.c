@@ -4,7 +4,6 @@
  * of every name, until the other has replied with a file that the hashes lack. */
 #include "monitor/inspect/inspect.h"
 
-#include "base/cleanup.h"
 #include "base/text.h"
 
 #include <sodium.h>
@@ -89,7 +88,7 @@ static json_t *describe_path(const json_t *request, const char *path, size_t *ro
 
         if (!tree)
                 return json_pack("{s:s}", "error", why);
-        auto_free char *hashes = hash_names(tree);
+        char *hashes = hash_names(tree);
         json_t *lacks = json_object(),
                *part = json_pack("{s:s, s:o}", "digest", hash_text(hashes, digest), "lacks", lacks);
         json_object_foreach(reports, node, report)
@@ -116,6 +115,7 @@ static json_t *describe_path(const json_t *request, const char *path, size_t *ro
                                                               ? file_tree_public_name(file, name)
                                                               : file));
         }
+        free(hashes);
         return part;
 }
 

@@ -270,8 +270,10 @@ void core_missing_files_close(void)
         memset(&files, 0, sizeof(files));
 }
 
-void core_missing_files_reset_peer(int node)
+void core_missing_files_reset_peer(const struct core *core, int node)
 {
+        if (node == core->self)
+                return;
         transfer_reset_peer(files.transfer, node);
         json_decref(files.report[node]);
         files.report[node] = NULL;

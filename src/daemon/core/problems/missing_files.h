@@ -14,8 +14,8 @@ int core_missing_files_open(void);
 void core_missing_files_close(void);
 /* Called after every event. `recheck_generation` is that of struct problem_sink. */
 void core_missing_files_update(struct core *core, uint32_t recheck_generation);
-/* Discards the report of a node that is offline or has restarted. */
-void core_missing_files_reset_peer(int node);
+/* Discards the report of another node that is offline or has restarted. */
+void core_missing_files_reset_peer(const struct core *core, int node);
 /* These functions write and read the reports that are attached to heartbeats. */
 bool core_missing_files_write(int node, struct writer *w);
 void core_missing_files_read(struct core *core, int node, struct reader *r);

@@ -15,6 +15,7 @@
 #include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/missing_files.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
@@ -87,6 +88,7 @@ static const struct problem_list *get_node_problem_report(const struct core *cor
 {
         span max_age = span_max(REPORT_MAX_AGE, span_multiply(cluster_timing(core->cluster).heartbeat, 20));
 
+        assert(core->problems);
         if (node == core->self)
                 return &core->problems->own;
         return problem_exchange_peer_report(core->problems->exchange, node, now, max_age);
@@ -107,8 +109,7 @@ static void check_peer_reports(struct core *core, const struct problem_sink *to)
                 if (!online || (before.boot && (before.boot != now.boot || before.core != now.core))) {
                         problem_exchange_reset_peer(p->exchange, i);
                         core_inspection_reset_peer(core, i);
-                        if (i != core->self)
-                                core_missing_files_reset_peer(i);
+                        core_missing_files_reset_peer(core, i);
                 }
                 if (!online || get_node_problem_report(core, i, to->now))
                         continue;
