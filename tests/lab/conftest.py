@@ -20,7 +20,7 @@ import pytest
 from lab import Prober
 from lab.fixtures import lab, pytest_addoption, pytest_configure
 from lab.haven import CALM, OWN, Cluster
-from lab.post import Post
+from lab.post import Post, SimulatedPost
 from lab.server import Servers
 from lab.switch import Switch
 
@@ -85,9 +85,9 @@ def prober(lab):
 
 @pytest.fixture
 def post(lab):
-    if not os.path.exists("/usr/sbin/exim4"):
+    if not lab.simulated and not os.path.exists("/usr/sbin/exim4"):
         pytest.skip("exim4 is not installed")
-    p = Post(lab)
+    p = SimulatedPost(lab) if lab.simulated else Post(lab)
     p.start()
     return p
 

@@ -3,10 +3,12 @@ import os
 import signal
 import subprocess
 import sys
+import threading
 
 import pytest
 
 from lab import Asker, Prober, now, sleep, wait_for
+from lab.clock import Event
 from lab.haven import Cluster
 from lab.health import wait_healthy
 from lab.simulated import ClockStalled, SimulatedLab
@@ -23,6 +25,8 @@ WAITS = {
     "nested namespace": "subprocess.run('unshare --pid --fork setpriv --reuid=nobody sleep 600'.split())",
     "socket": "a, b = socket.socketpair(); a.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack('ll', 600, 0)); "
               "assert libc.recv(a.fileno(), bytes(1), 1, 0) == -1",
+    "connection": "s = socket.socket(); s.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack('ll', 600, 0)); "
+                  "assert s.connect_ex(('10.77.0.254', 9)) == errno.EINPROGRESS",
     "timer": "fd = libc.timerfd_create(time.CLOCK_BOOTTIME, 0); libc.timerfd_settime(fd, 0, struct.pack('llll', 0, 0, 600, 0), None); "
              "assert select.select([fd], [], [])[0]",
     "condition": "mutex = bytes(64); libc.pthread_mutex_lock(mutex); "
@@ -33,6 +37,7 @@ WAITS = {
 @pytest.mark.simulated
 def test_every_kind_of_wait_takes_exactly_its_time(lab):
     machine = lab.add_node("alpha")
+    lab.cut_gateway()
     for name, wait in WAITS.items():
         began = now()
         done = machine.run(sys.executable, "-Ic", "import ctypes, errno, select, socket, struct, subprocess, threading, time\n"
@@ -50,6 +55,22 @@ def test_limits_are_exact(lab):
     with pytest.raises(TimeoutError):
         wait_for(lambda: now() - began >= 115.001, 5, "a wait that is a millisecond too short")
     assert now() - began == 115
+
+
+@pytest.mark.simulated
+def test_other_threads_of_the_test_follow_the_clock(lab):
+    began, ends, ticks = now(), Event(), []
+
+    def tick():
+        while not ends.wait(7):
+            ticks.append(now() - began)
+
+    thread = threading.Thread(target=tick)
+    thread.start()
+    sleep(21)
+    ends.set()
+    thread.join()
+    assert ticks == [7, 14, 21]
 
 
 @pytest.mark.simulated

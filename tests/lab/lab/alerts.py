@@ -1,6 +1,9 @@
 """Receivers that record a cluster's notifications."""
+import collections
 import os
 
+from .clock import from_wall
+from .files import program
 from .watched import lines
 
 HOOK = """
@@ -14,6 +17,25 @@ socketserver.TCPServer((sys.argv[1], 8000), Hook).serve_forever()  # HTTPServer 
 """
 # Longer than a recovery takes to be confirmed and gathered, so that a further mail would have arrived.
 AFTERMATH = 15
+
+Notification = collections.namedtuple("Notification", "at type kind subject text")
+
+
+class Receiver:
+    """An alert that records each notification with its time on the lab's clock. Add `section` to the configuration."""
+
+    def __init__(self, lab, name="receiver", settings=""):
+        self.path = os.path.join(lab.directory, name)
+        script = program(lab, name + ".sh", '#!/bin/bash\necho "$EPOCHREALTIME $HAVEN_ALERT $HAVEN_EVENT ${HAVEN_SUBJECT:--} '
+                         '${HAVEN_TEXT//$\'\\n\'/ }" >>%s\n' % self.path)
+        self.section = "alert exec { name = %s  command = %s  %s }\n" % (name, script, settings)
+
+    def all(self):
+        return [Notification(from_wall(float(at)), *rest) for at, *rest in (line.split(" ", 4) for line in lines(self.path))]
+
+    def summaries(self):
+        """Each notification as "TYPE KIND SUBJECT"."""
+        return [" ".join(n[1:4]) for n in self.all()]
 
 
 def recorder(lab, name, settings=""):

@@ -1,10 +1,14 @@
 """The lab's clock: CLOCK_BOOTTIME in seconds, the same for every program and every machine of the lab.
 
 In a lab on a simulated clock (simulated.py), time passes only in the functions of this module."""
+import errno
 import os
+import select
+import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 
 from . import daemons
@@ -22,6 +26,11 @@ SIMULATED_PAUSE_MOST = 2
 
 def now():
     return SIMULATED.now() if SIMULATED else time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+def from_wall(seconds):
+    """Converts a time of the machines' wall clock, such as that of an event, to the lab's clock."""
+    return round(seconds - (SIMULATED.wall_offset if SIMULATED else time.time() - now()), 6)
 
 
 def sleep(seconds):
@@ -43,6 +52,41 @@ def await_readable(file, timeout):
     """Call this before a blocking read. On the simulated clock, it waits until the read will not block, or raises TimeoutError."""
     if SIMULATED and not SIMULATED.advance(timeout, file if isinstance(file, int) else file.fileno()):
         raise TimeoutError("nothing to read within %g s" % timeout)
+
+
+def connect(address, timeout):
+    """socket.create_connection() to an IP address, on the lab's clock."""
+    if not SIMULATED:
+        return socket.create_connection(address, timeout)
+    connection = socket.socket(socket.AF_INET6 if ":" in address[0] else socket.AF_INET)
+    connection.setblocking(False)
+    error = connection.connect_ex(address)
+    if error == errno.EINPROGRESS:
+        is_done = SIMULATED.advance(timeout, connection.fileno(), select.POLLOUT)
+        error = connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) if is_done else errno.ETIMEDOUT
+    if error:
+        connection.close()
+        raise OSError(error, os.strerror(error))
+    connection.setblocking(True)
+    return connection
+
+
+class Event(threading.Event):
+    """An event whose wait() has a timeout on the lab's clock. It is never cleared."""
+
+    def __init__(self):
+        super().__init__()
+        self.file = open(os.eventfd(0), "wb", buffering=0)
+
+    def __del__(self):
+        self.file.close()
+
+    def set(self):
+        super().set()
+        os.eventfd_write(self.file.fileno(), 1)
+
+    def wait(self, timeout):
+        return SIMULATED.advance(timeout, self.file.fileno()) if SIMULATED else super().wait(timeout)
 
 
 class Popen(subprocess.Popen):

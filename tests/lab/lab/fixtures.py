@@ -58,6 +58,7 @@ def pytest_configure(config):
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     config.addinivalue_line("markers", "memory: the lab's directory is in memory, for databases (lab/sweep.py says why)")
     config.addinivalue_line("markers", "simulated: the lab runs on a simulated clock (lab/simulated.py); it takes the argument `seed`")
+    config.addinivalue_line("markers", "real_time: an exception in a file of simulated tests")
     config.addinivalue_line("markers", "timing: asserts a short outage or duration, and runs while no compiler does")
 
 
@@ -68,6 +69,7 @@ def pytest_addoption(parser):
 @pytest.fixture
 def lab(request):
     keep, simulated = request.config.getoption("--keep"), request.node.get_closest_marker("simulated")
+    simulated = None if request.node.get_closest_marker("real_time") else simulated
     memory = request.node.get_closest_marker("memory") is not None
     with SimulatedLab(keep=keep, **simulated.kwargs) if simulated else Lab(keep=keep, memory=memory) as made:
         yield made

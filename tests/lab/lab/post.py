@@ -1,9 +1,10 @@
-"""A machine with Debian's exim, a real mail server."""
+"""A machine with Debian's exim, a real mail server, or with a substitute for the simulated clock."""
 import mailbox
 import os
 import pwd
+import sys
 
-from .clock import wait_for
+from .clock import from_wall, wait_for
 
 EXIM = """
 primary_hostname = post.lab
@@ -33,6 +34,23 @@ box:
   batch_max = 10
 begin retry
 * * F,1h,1m
+"""
+
+SUBSTITUTE = """
+import mailbox, socketserver, sys, time
+class Session(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.wfile.write(b"220 post.lab\\r\\n")
+        for line in self.rfile:
+            if line.startswith(b"DATA"):
+                self.wfile.write(b"354 go ahead\\r\\n")
+                lines = [part.rstrip(b"\\r\\n").removeprefix(b".") for part in iter(self.rfile.readline, b".\\r\\n")]
+                box = mailbox.mbox(sys.argv[1])
+                box.add(b"\\n".join([b"X-Came: %d" % (time.time_ns() // 1000), *lines, b""]))
+                box.close()
+            self.wfile.write(b"221 bye\\r\\n" if line.startswith(b"QUIT") else b"250 OK\\r\\n")
+socketserver.TCPServer.allow_reuse_address = True
+socketserver.ThreadingTCPServer(("", 25), Session).serve_forever(None)
 """
 
 
@@ -66,15 +84,33 @@ class Post:
     def stop(self):
         self.process.kill()
 
-    def mails(self):
-        """(subject, body, message id, to whom) of each, in the order in which they were taken: into the box they come as each one's
-        process has its turn."""
+    def messages(self):
+        """In the order in which they were taken: into the box they come as each one's process has its turn."""
         path = os.path.join(self.directory, "box")
         if not os.path.exists(path):
             return []
-        whole = [m for m in mailbox.mbox(path, create=False) if m["X-Came"]]
-        return [(m["Subject"], m.get_payload(), m["Message-ID"], m["To"]) for m in sorted(whole, key=lambda m: int(m["X-Came"]))]
+        return sorted((m for m in mailbox.mbox(path, create=False) if m["X-Came"]), key=lambda m: int(m["X-Came"]))
+
+    def mails(self):
+        """(subject, body, message id, to whom) of each."""
+        return [(m["Subject"], m.get_payload(), m["Message-ID"], m["To"]) for m in self.messages()]
+
+    def times(self):
+        """When each mail arrived, on the lab's clock."""
+        return [from_wall(int(m["X-Came"]) / 1e6) for m in self.messages()]
 
     def wait(self, count, what, timeout=30):
         return wait_for(lambda: len(self.mails()) >= count and self.mails(), timeout,
                         lambda: "%s: %s" % (what, self.mails()))
+
+
+class SimulatedPost(Post):
+    """exim sleeps on timers that the simulated clock does not replace."""
+
+    def __init__(self, lab):
+        self.machine = lab.add_client("post")
+        self.directory, self.process = self.machine.directory, None
+
+    def start(self):
+        self.process = self.machine.serve("smtp", sys.executable, "-Ic", SUBSTITUTE, os.path.join(self.directory, "box"))
+        self.wait_listening()

@@ -11,6 +11,8 @@ import select
 import threading
 import tty
 
+from .clock import Event
+
 
 class SerialCable:
     def __init__(self, lab, one, other):
@@ -20,7 +22,8 @@ class SerialCable:
         self.passing = True
         self.carried = 0
         self.lock = threading.Lock()
-        self.ending = threading.Event()
+        self.ending = Event()
+        self.interval = 0.02 if lab.simulated else 0.002  # Each wait is a step of the simulated clock.
         self.random = random.Random(1)
         self.plug()
         self.thread = threading.Thread(target=self.carry, daemon=True)
@@ -69,7 +72,7 @@ class SerialCable:
                 for name, master in self.masters.items():
                     if master in ready:
                         self.carry_from(name, master)
-            self.ending.wait(0.002)
+            self.ending.wait(self.interval)
 
     def carry_from(self, name, master):
         try:

@@ -5,15 +5,19 @@ while the test waits (clock.py)."""
 import ctypes
 import json
 import os
+import select
 import shutil
 import tempfile
+import threading
 import time
+from pathlib import Path
 
 from . import clock, sweep
 from .net import Lab
 from .tools import run, tool
 
-REACHED, READABLE, RUNNING, STUCK = range(4)  # enum outcome in simclock/driver.c
+REACHED, READY, ALARM, RUNNING, STUCK = range(5)  # enum outcome in simclock/driver.c
+NEVER = 2**63 - 1
 TICKS = os.sysconf("SC_CLK_TCK")
 HANG_SECONDS = 600  # The real time for which a thread may hang in the kernel.
 LINK_SECONDS = 60  # The real time in which the kernel must report a change of the carrier.
@@ -50,17 +54,24 @@ class SimulatedClock:
         self.library = shutil.copy(tool("simclock.so"), directory)
         self.driver = ctypes.CDLL(tool("simclock-driver.so"))
         self.driver.simclock_now.restype = ctypes.c_int64
-        self.driver.simclock_run.argtypes = [ctypes.c_int64, ctypes.c_int]
-        self.stalled = None
+        self.driver.simclock_run.argtypes = [ctypes.c_int64, ctypes.c_int, ctypes.c_short]
+        self.driver.simclock_set_alarm.argtypes = [ctypes.c_int64]
+        self.stalled, self.driving_thread = None, threading.current_thread()
+        self.alarms, self.lock = {}, threading.RLock()  # The deadline of each other thread that waits, by the eventfd that wakes it.
         processor = ctypes.CDLL(None).sched_getcpu()
-        error = self.driver.simclock_open(os.path.join(directory, "time").encode(), ctypes.c_uint64(seed), find_softirq_thread(processor))
+        wall = int(time.time())
+        error = self.driver.simclock_open(os.path.join(directory, "time").encode(), ctypes.c_int64(wall), ctypes.c_uint64(seed),
+                                          find_softirq_thread(processor), int(Path("/proc/sys/kernel/pid_max").read_text("ascii")))
         if error:
             raise OSError(error, "cannot create the simulated clock in %s: %s" % (directory, os.strerror(error)))
+        self.wall_offset = wall - self.now()
         self.scheduling = os.sched_getaffinity(0), os.sched_getscheduler(0)
         os.sched_setaffinity(0, {processor})
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))  # A woken thread waits until the running one sleeps.
 
     def close(self):
+        while self.alarms:
+            self.ring_alarm()
         self.driver.simclock_close()
         os.sched_setaffinity(0, self.scheduling[0])
         os.sched_setscheduler(0, self.scheduling[1], os.sched_param(0))
@@ -68,13 +79,42 @@ class SimulatedClock:
     def now(self):
         return self.driver.simclock_now() / 1e9
 
-    def advance(self, seconds, fd=-1):
-        """Lets this time pass, or less if `fd` becomes readable; returns whether it did. All programs then sleep."""
+    def set_alarm(self, fd, due):
+        with self.lock:
+            self.alarms.pop(fd, None) if due is None else self.alarms.update({fd: due})
+            self.driver.simclock_set_alarm(min(self.alarms.values(), default=NEVER))
+
+    def ring_alarm(self):
+        with self.lock:
+            if self.alarms:
+                fd = min(self.alarms, key=self.alarms.get)
+                self.set_alarm(fd, None)
+                os.eventfd_write(fd, 1)
+
+    def follow(self, until, fd, events):
+        """Another thread of the test waits as a program does."""
+        alarm, poll = os.eventfd(0), select.poll()
+        try:
+            poll.register(alarm, select.POLLIN)
+            if fd != -1:
+                poll.register(fd, events)
+            self.set_alarm(alarm, until)
+            return fd in dict(poll.poll())
+        finally:
+            self.set_alarm(alarm, None)
+            os.close(alarm)
+
+    def advance(self, seconds, fd=-1, events=select.POLLIN):
+        """Lets this time pass, or less if `fd` becomes ready; returns whether it did. All programs then sleep."""
         until, stuck = self.driver.simclock_now() + max(0, round(seconds * 1e6)) * 1000, None
+        if threading.current_thread() is not self.driving_thread:
+            return self.follow(until, fd, events)
         while not self.stalled:
-            outcome = self.driver.simclock_run(until, fd)
-            if outcome in (REACHED, READABLE):
-                return outcome == READABLE
+            outcome = self.driver.simclock_run(until, fd, events)
+            if outcome in (REACHED, READY):
+                return outcome == READY
+            if outcome == ALARM:
+                self.ring_alarm()
             stuck = (stuck or (time.monotonic(), self.survey())) if outcome == STUCK else None
             if stuck:
                 self.check_progress(*stuck)
@@ -134,8 +174,6 @@ class SimulatedLab(Lab):
         for other in self.machines.values():
             if other is not machine:
                 self.batch(other.netns, self.neighbors([machine], other.address))
-        for net in networks:
-            self.await_carrier(machine, net)
         return machine
 
     @staticmethod
@@ -158,6 +196,8 @@ class SimulatedLab(Lab):
         super().bring_up(machine)
         self.batch(machine.netns, self.neighbors([m for m in self.machines.values() if m is not machine], machine.address) + [
             "neigh replace %s lladdr %s dev %s nud permanent" % (self.gateway(net), self.mac(254, net), net) for net in machine.address])
+        for net in machine.address:
+            self.await_carrier(machine, net)
 
     def await_carrier(self, machine, net):
         """A worker of the kernel applies a change of the carrier, up to a second later."""

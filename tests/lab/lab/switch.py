@@ -2,7 +2,7 @@
 import os
 import threading
 
-from .clock import now
+from .clock import Event, now
 
 AGENT = """#!/bin/sh
 # A fence agent by the fence-agents' convention; the switch is a thread of the test that watches this directory.
@@ -35,7 +35,8 @@ class Switch:
 
     def __init__(self, lab):
         self.directory = os.path.join(lab.directory, "switch")
-        self.cluster, self.at, self.ended = None, {}, threading.Event()
+        self.cluster, self.at, self.ended = None, {}, Event()
+        self.interval = 0.2 if lab.simulated else 0.02  # Each wait is a step of the simulated clock.
         os.makedirs(self.directory)
         self.agent = os.path.join(self.directory, "agent")
         with open(self.agent, "w", encoding="ascii") as f:
@@ -49,7 +50,7 @@ class Switch:
         return os.path.join(self.directory, name)
 
     def work(self):
-        while not self.ended.wait(0.02):
+        while not self.ended.wait(self.interval):
             for name in self.cluster.nodes if self.cluster else ():
                 # In the opposite order, a release() between the two tests would look like a new request.
                 if not os.path.exists(self.path(name + ".off")) and os.path.exists(self.path(name + ".wanted")):

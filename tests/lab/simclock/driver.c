@@ -1,16 +1,16 @@
 /* Advances the simulated clock. The test process loads this library (lab/simulated.py).
  *
  * When all other threads of the test process and of its descendants sleep, the clock jumps to the next
- * deadline, and one thread is woken. The caller confines them all to one processor. A pass over their states
+ * deadline, and one thread is woken. The caller confines them all to one processor, with SCHED_BATCH. A pass over their states
  * is therefore a snapshot, unless this thread has lost the processor during the pass. */
 #include "shared.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/bpf.h>
 #include <linux/futex.h>
 #include <poll.h>
+#include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,7 +30,7 @@
 #define NAP_MAX_NS             (4 * NS_PER_MS)
 #define CGROUP_NOTIFICATION_NS (25 * NS_PER_MS) /* The kernel's limit is 10 ms, on a coarse timer. */
 
-enum outcome { OUTCOME_REACHED, OUTCOME_READABLE, OUTCOME_RUNNING, OUTCOME_STUCK };
+enum outcome { OUTCOME_REACHED, OUTCOME_READY, OUTCOME_ALARM, OUTCOME_RUNNING, OUTCOME_STUCK };
 
 static struct thread {
         pid_t process, id; /* On the host. */
@@ -41,59 +41,92 @@ static int thread_count;
 
 static struct simclock *shared;
 static int last_pid_fd, bpf_map_fd;
+static long pid_max;
 static long last_pid; /* The host's newest process ID when `threads` was last complete. */
 static _Atomic int64_t *bpf_time;
 static uint32_t exit_count;
+static _Atomic int64_t alarm_time = SIMCLOCK_NEVER; /* The first deadline of the test's other threads. */
 
 /* Functions for lab/simulated.py. */
-EXPORT int simclock_open(const char *path, uint64_t seed, pid_t softirq_thread);
+EXPORT int simclock_open(const char *path, int64_t wall_s, uint64_t seed, pid_t softirq_thread,
+                         pid_t highest_pid);
 EXPORT void simclock_close(void);
 EXPORT int64_t simclock_now(void);
+EXPORT void simclock_set_alarm(int64_t ns);
 EXPORT pid_t simclock_thread(int index);
-EXPORT int simclock_run(int64_t until, int fd);
+EXPORT int simclock_run(int64_t until, int fd, short events);
 
-static int64_t real_time(clockid_t id)
+static int64_t real_time(void)
 {
         struct timespec t;
 
-        clock_gettime(id, &t);
+        clock_gettime(CLOCK_MONOTONIC, &t);
         return t.tv_sec * NS_PER_S + t.tv_nsec;
-}
-
-static FILE *open_proc_file(pid_t process, pid_t id, const char *name)
-{
-        char path[64];
-
-        snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", process, id, name);
-        return fopen(path, "re");
 }
 
 /* --- The threads --- */
 
-static uint64_t read_key(pid_t process, pid_t id)
-{
-        FILE *status = open_proc_file(process, id, "status");
-        struct stat namespace;
-        char text[256];
-        int inner_id = 0;
+struct identity {
+        pid_t process, parent;
+        pid_t inner_id; /* In the thread's own PID namespace. */
+};
 
-        while (status && !inner_id && fgets(text, sizeof(text), status))
-                if (strncmp(text, "NSpid:", 6) == 0)
-                        inner_id = atoi(strrchr(text, '\t'));
+static bool read_identity(pid_t id, struct identity *ret)
+{
+        char text[256];
+
+        *ret = (struct identity){0};
+        snprintf(text, sizeof(text), "/proc/%d/status", id);
+        FILE *status = fopen(text, "re");
+        while (status && !ret->inner_id && fgets(text, sizeof(text), status)) {
+                if (strncmp(text, "Tgid:", 5) == 0)
+                        ret->process = atoi(text + 5);
+                else if (strncmp(text, "PPid:", 5) == 0)
+                        ret->parent = atoi(text + 5);
+                else if (strncmp(text, "NSpid:", 6) == 0)
+                        ret->inner_id = atoi(strrchr(text, '\t'));
+        }
         if (status)
                 fclose(status);
-        snprintf(text, sizeof(text), "/proc/%d/ns/pid", id);
-        return stat(text, &namespace) == 0 ? simclock_thread_key(namespace.st_ino, inner_id) : 0;
+        return ret->inner_id != 0;
 }
 
-static void add_thread(pid_t process, pid_t id)
+static bool is_known(pid_t id)
 {
-        char path[64];
-
         for (int i = 0; i < thread_count; i++)
                 if (threads[i].id == id)
-                        return;
-        snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", process, id);
+                        return true;
+        return false;
+}
+
+/* Returns whether the thread belongs to the test process or to a descendant. */
+static bool is_ours(pid_t id)
+{
+        struct identity t;
+
+        for (pid_t at = id; at > 1;) {
+                if (!read_identity(at, &t)) {
+                        if (at == id)
+                                return false;
+                        at = id; /* An ancestor has just exited. */
+                } else if (t.process == getpid() || is_known(t.process)) {
+                        return true;
+                } else {
+                        at = t.parent;
+                }
+        }
+        return false;
+}
+
+static void add_thread(pid_t id)
+{
+        struct stat namespace;
+        struct identity t;
+        char path[64];
+
+        if (!read_identity(id, &t))
+                return;
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", t.process, id);
         int fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1 && (errno == ENOENT || errno == ESRCH))
                 return;
@@ -101,7 +134,9 @@ static void add_thread(pid_t process, pid_t id)
                 fprintf(stderr, "simulated clock: cannot watch more than %d threads\n", thread_count);
                 abort();
         }
-        threads[thread_count++] = (struct thread){process, id, fd, read_key(process, id)};
+        snprintf(path, sizeof(path), "/proc/%d/ns/pid", id);
+        uint64_t key = stat(path, &namespace) == 0 ? simclock_thread_key(namespace.st_ino, t.inner_id) : 0;
+        threads[thread_count++] = (struct thread){t.process, id, fd, key};
 }
 
 static void free_slots(uint64_t key)
@@ -122,34 +157,27 @@ static void remove_thread(struct thread *t)
         exit_count++;
 }
 
-/* Adds the threads of the process and of its descendants. A cgroup would not list those that are exiting. */
-static void add_process(pid_t process) /* NOLINT(misc-no-recursion) */
+/* Examines the IDs that the kernel has assigned after `last_pid`, and returns whether one is new and ours. A
+ * cgroup would not list the threads that are exiting. */
+static bool add_new_threads(long newest)
 {
-        char text[32];
-        struct dirent *entry;
+        bool found = false;
 
-        snprintf(text, sizeof(text), "/proc/%d/task", process);
-        DIR *directory = opendir(text);
-        while (directory && (entry = readdir(directory))) {
-                pid_t id = atoi(entry->d_name);
-                FILE *children = id ? open_proc_file(process, id, "children") : NULL;
-
-                if (!children)
+        for (long id = last_pid; id != newest;) {
+                id = id < pid_max ? id + 1 : 1;
+                if (sched_getscheduler((pid_t)id) != SCHED_BATCH || id == gettid() || is_known((pid_t)id) ||
+                    !is_ours((pid_t)id))
                         continue;
-                if (process != getpid() || id != gettid())
-                        add_thread(process, id);
-                while (fscanf(children, "%31s", text) == 1)
-                        add_process(atoi(text));
-                fclose(children);
+                add_thread((pid_t)id);
+                found = true;
         }
-        if (directory)
-                closedir(directory);
+        return found;
 }
 
-/* Examines the threads from this index on. A busy one moves to the front, where the next pass begins. */
-static bool are_asleep(int first)
+/* A busy thread moves to the front, where the next pass begins. */
+static bool are_asleep(void)
 {
-        for (int i = first; i < thread_count;) {
+        for (int i = 0; i < thread_count;) {
                 char text[48];
                 ssize_t n = pread(threads[i].stat_fd, text, sizeof(text), 0);
                 const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : NULL;
@@ -180,7 +208,9 @@ static long read_last_pid(void)
 {
         char text[128] = "";
 
-        return pread(last_pid_fd, text, sizeof(text) - 1, 0) > 0 ? atol(strrchr(text, ' ')) : -1;
+        if (pread(last_pid_fd, text, sizeof(text) - 1, 0) <= 0)
+                abort();
+        return atol(strrchr(text, ' '));
 }
 
 static bool is_quiet(void)
@@ -188,17 +218,14 @@ static bool is_quiet(void)
         for (;;) {
                 long switches = count_context_switches(), newest = read_last_pid();
 
-                if (!are_asleep(0))
+                if (!are_asleep())
                         return false;
-                int known = thread_count;
-                if (newest != last_pid)
-                        add_process(getpid());
-                if (!are_asleep(known))
-                        return false;
-                if (switches == count_context_switches()) {
-                        last_pid = newest;
+                /* A new thread may be in fork(), with an ID for its child that does not exist yet. */
+                if (add_new_threads(newest))
+                        continue;
+                last_pid = newest;
+                if (switches == count_context_switches())
                         return true;
-                }
         }
 }
 
@@ -261,15 +288,15 @@ static void wake(struct simclock_slot *slot)
         slot->thread = 0;
 }
 
-/* Runs the programs until all sleep and either `fd` is readable or the time `until` has come. Returns
- * earlier, after a slice of real time: OUTCOME_STUCK means that they never all slept in that slice. */
-int simclock_run(int64_t until, int fd)
+/* Runs the programs until all sleep and either `fd` is ready or the time `until` has come. Returns
+ * earlier at the alarm, and after a slice of real time: OUTCOME_STUCK means that they never all slept in that slice. */
+int simclock_run(int64_t until, int fd, short events)
 {
-        int64_t slice_end = real_time(CLOCK_MONOTONIC) + SLICE_NS;
+        int64_t slice_end = real_time() + SLICE_NS;
         enum outcome outcome = OUTCOME_STUCK;
         long nap_ns = NAP_MIN_NS;
 
-        while (real_time(CLOCK_MONOTONIC) < slice_end) {
+        while (real_time() < slice_end) {
                 if (!is_quiet()) {
                         nap(nap_ns);
                         nap_ns = nap_ns * 2 < NAP_MAX_NS ? nap_ns * 2 : NAP_MAX_NS;
@@ -277,9 +304,13 @@ int simclock_run(int64_t until, int fd)
                 }
                 if (await_cgroup_notification())
                         continue;
-                if (fd != -1 && poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 0) == 1)
-                        return OUTCOME_READABLE;
+                if (fd != -1 && poll(&(struct pollfd){.fd = fd, .events = events}, 1, 0) == 1)
+                        return OUTCOME_READY;
                 struct simclock_slot *next = find_next_slot();
+                if (alarm_time <= until && (!next || next->due > alarm_time)) {
+                        set_time(alarm_time);
+                        return OUTCOME_ALARM;
+                }
                 if (!next || next->due > until) {
                         set_time(until);
                         return OUTCOME_REACHED;
@@ -317,7 +348,7 @@ static void create_bpf_map(void)
 
 /* Creates the shared file. `softirq_thread` delivers the packets that are in flight on this processor, and may
  * be 0. Returns 0 or an errno. */
-int simclock_open(const char *path, uint64_t seed, pid_t softirq_thread)
+int simclock_open(const char *path, int64_t wall_s, uint64_t seed, pid_t softirq_thread, pid_t highest_pid)
 {
         int fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
 
@@ -331,14 +362,17 @@ int simclock_open(const char *path, uint64_t seed, pid_t softirq_thread)
         if (shared == MAP_FAILED)
                 return error;
         shared->seed = seed;
-        shared->wall_offset = real_time(CLOCK_REALTIME) / NS_PER_S * NS_PER_S - ORIGIN_NS;
+        shared->wall_offset = wall_s * NS_PER_S - ORIGIN_NS;
         create_bpf_map();
         set_time(ORIGIN_NS);
         last_pid_fd = open("/proc/loadavg", O_RDONLY | O_CLOEXEC);
-        last_pid = 0;
+        if (last_pid_fd == -1)
+                return errno;
+        last_pid = read_last_pid();
+        pid_max = highest_pid;
         if (softirq_thread)
-                add_thread(softirq_thread, softirq_thread);
-        return last_pid_fd == -1 ? errno : 0;
+                add_thread(softirq_thread);
+        return 0;
 }
 
 void simclock_close(void)
@@ -355,6 +389,11 @@ void simclock_close(void)
 int64_t simclock_now(void)
 {
         return shared->now;
+}
+
+void simclock_set_alarm(int64_t ns)
+{
+        alarm_time = ns;
 }
 
 /* Returns the ID of a watched thread, or 0 after the last one. */

@@ -10,6 +10,7 @@
 #include <linux/rtnetlink.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdarg.h>
@@ -33,6 +34,12 @@
 EXPORT int sched_setscheduler(pid_t pid, int policy, const struct sched_param *parameters)
 {
         (void)pid, (void)policy, (void)parameters;
+        return 0;
+}
+
+EXPORT int sched_setaffinity(pid_t pid, size_t size, const cpu_set_t *set)
+{
+        (void)pid, (void)size, (void)set;
         return 0;
 }
 
@@ -85,7 +92,7 @@ EXPORT ssize_t getrandom(void *buffer, size_t size, unsigned flags)
 
 /* --- Sockets --- */
 
-static bool has_receive_timeouts;
+static bool has_timeouts;
 
 /* Nagle's algorithm would wait for a delayed acknowledgment, which takes real time. */
 EXPORT int socket(int family, int type, int protocol)
@@ -108,28 +115,52 @@ EXPORT int setsockopt(int fd, int level, int name, const void *value, socklen_t 
                 memcpy(&timeout, value, size);
                 if (timeout.tv_sec || timeout.tv_usec)
                         timeout.tv_sec += POSTPONEMENT_S;
-                has_receive_timeouts |= name == SO_RCVTIMEO;
+                has_timeouts = true;
                 value = &timeout;
         }
         return REAL(setsockopt)(fd, level, name, value, size);
 }
 
-/* Applies SO_RCVTIMEO. Returns false, and sets errno, if the read is to fail. */
-static bool await_data(int fd, int flags)
+/* Returns SO_RCVTIMEO or SO_SNDTIMEO in nanoseconds, or 0 if the descriptor has no such timeout. */
+static int64_t get_timeout(int fd, int name)
 {
         struct timeval t;
         int error = errno;
+        bool is_set = has_timeouts && getsockopt(fd, SOL_SOCKET, name, &t, &(socklen_t){sizeof(t)}) == 0 &&
+                      t.tv_sec >= POSTPONEMENT_S && !(fcntl(fd, F_GETFL) & O_NONBLOCK);
 
-        if (!has_receive_timeouts || flags & MSG_DONTWAIT ||
-            getsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &t, &(socklen_t){sizeof(t)}) == -1 ||
-            t.tv_sec < POSTPONEMENT_S || fcntl(fd, F_GETFL) & O_NONBLOCK) {
-                errno = error;
-                return true;
-        }
-        int r = simclock_wait_readable(fd, (t.tv_sec - POSTPONEMENT_S) * NS_PER_S + t.tv_usec * 1000);
-        if (r == 0)
+        errno = error;
+        return is_set ? (t.tv_sec - POSTPONEMENT_S) * NS_PER_S + t.tv_usec * 1000 : 0;
+}
+
+EXPORT int connect(int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
+{
+        int64_t timeout = get_timeout(fd, SO_SNDTIMEO);
+
+        if (timeout == 0 || address.__sockaddr__->sa_family == AF_UNIX)
+                return REAL(connect)(fd, address, size);
+        int flags = fcntl(fd, F_GETFL);
+        fcntl(fd, F_SETFL, flags | O_NONBLOCK);
+        int error = REAL(connect)(fd, address, size) == 0 ? 0 : errno;
+        fcntl(fd, F_SETFL, flags);
+        int ready = error == EINPROGRESS ? simclock_poll(fd, POLLOUT, timeout) : 0;
+        if (ready == -1)
+                return -1;
+        if (ready)
+                getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &(socklen_t){sizeof(error)});
+        errno = error;
+        return error ? -1 : 0;
+}
+
+/* Returns false, and sets errno, if the read is to fail. */
+static bool await_data(int fd, int flags)
+{
+        int64_t timeout = flags & MSG_DONTWAIT ? 0 : get_timeout(fd, SO_RCVTIMEO);
+        int ready = timeout ? simclock_poll(fd, POLLIN, timeout) : 1;
+
+        if (ready == 0)
                 errno = EAGAIN;
-        return r > 0;
+        return ready > 0;
 }
 
 EXPORT ssize_t read(int fd, void *buffer, size_t size)

@@ -375,9 +375,9 @@ static int poll_until(struct pollfd *fds, nfds_t count, int64_t end, const sigse
         return wait_until(&(struct wait){WAIT_POLL, (int)count, .items = fds, .mask = mask}, end);
 }
 
-int simclock_wait_readable(int fd, int64_t timeout_ns)
+int simclock_poll(int fd, short events, int64_t timeout_ns)
 {
-        return poll_until(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, add(now(), timeout_ns), NULL);
+        return poll_until(&(struct pollfd){.fd = fd, .events = events}, 1, add(now(), timeout_ns), NULL);
 }
 
 EXPORT int poll(struct pollfd *fds, nfds_t count, int ms)

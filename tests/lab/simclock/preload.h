@@ -21,5 +21,5 @@
 struct simclock *simclock_get(void);
 /* Returns a digest of the names of the host and the program. */
 uint64_t simclock_program_digest(void);
-/* Sleeps until `fd` is readable or the time has passed. Returns as poll() does. */
-int simclock_wait_readable(int fd, int64_t timeout_ns);
+/* Sleeps until `fd` has one of the events or the time has passed. Returns as poll() does. */
+int simclock_poll(int fd, short events, int64_t timeout_ns);
