@@ -43,8 +43,9 @@ An incident that becomes more severe is reported again. A restart of havend or a
 network in the preceding two minutes. It is reported if it outlasts the cause by 40 s. An outage or an offline node is never a consequence.
 
 *Planned work.* Starts, switchovers, failbacks and the failures of a group in maintenance are not reported. A node that is in standby,
-detached or shut down may be offline, or have another problem, for 10 minutes. While the cluster has a quorum, the witness may be
-unreachable for 5 minutes.
+detached or shut down may be offline, or have another problem, for 10 minutes. A group that a standby has left unable to fail
+over, and a real server that it has stopped, are reported after that time too, but not during a *standby* with a duration. While the
+cluster has a quorum, the witness may be unreachable for 5 minutes.
 
 *End.* The problem must be absent for 5 s, or 40 s for most warnings. That time does not run while the recovery cannot be observed: while
 the node is offline, its readiness checks have no result, or the group or virtual service is down.

@@ -401,25 +401,60 @@ static bool has_shut_down(const struct core *core, int node)
                reason.code == CODE_NODE_LEFT;
 }
 
-/* Returns whether an operator's standby, detach, shutdown, reboot or maintenance explains the problem. */
-static bool is_planned(const struct core *core, const struct problem *p)
+/* Returns whether the problem is still excused, if it must be announced after `limit`. The announcement follows
+ * CONSEQUENCE_GRACE after the end of an excuse. */
+static bool is_within(const struct problem *p, span limit)
 {
-        const struct member *member = cluster_document(core->cluster)->member;
+        return wall_now().us - p->since_us < span_sub(limit, CONSEQUENCE_GRACE).us;
+}
+
+static bool is_timed_standby(const struct member *m)
+{
+        return m->standby && m->standby_left.us > 0;
+}
+
+/* Returns whether a standby still excuses that the group cannot fail over. A standby is the cause if it has
+ * left the group only one node, or if the problem began with it. */
+static bool is_planned_loss_of_failover(const struct monitoring *mon, int group, const struct problem *p)
+{
+        const struct config_group *g = &mon->core->config->group[group];
+        const struct member *member = cluster_document(mon->core->cluster)->member;
+        size_t in_service = 0;
+
+        for (size_t k = 0; k < g->node_count; k++)
+                in_service += !member[g->node[k]].standby;
+        for (size_t k = 0; k < g->node_count; k++) {
+                const struct member *m = &member[g->node[k]];
+                bool is_recent = mon->in_service_at_us[g->node[k]] >= p->since_us - CONSEQUENCE_BEFORE.us;
+
+                if (m->standby && (in_service <= 1 || is_recent) &&
+                    (is_timed_standby(m) || is_within(p, PLANNED_WORK_MAX)))
+                        return true;
+        }
+        return false;
+}
+
+/* Returns whether an operator's standby, detach, shutdown, reboot or maintenance explains the problem. */
+static bool is_planned(const struct monitoring *mon, const struct problem *p)
+{
+        const struct core *core = mon->core;
         int node = find_affected_node(core->config, p), group = config_find_group(core->config, p->group);
         const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
 
         if (a && a->maintenance.on && !a->maintenance.resource)
                 return true;
         if (core->witness && strcmp(p->code, "arbiter-unreachable") == 0 &&
-            cluster_has_lease(core->cluster, instant_now()) &&
-            wall_now().us - p->since_us < WITNESS_REBOOT_MAX.us)
+            cluster_has_lease(core->cluster, instant_now()) && is_within(p, WITNESS_REBOOT_MAX))
                 return true;
-        for (size_t k = 0; k < core->config->node_count; k++)
-                if (member[k].standby && strcmp(p->code, "no-failover") == 0)
-                        return true;
-        return node >= 0 && (member[node].standby || member[node].detached || has_shut_down(core, node)) &&
-               p->severity < SEVERITY_SERVICE_DOWN &&
-               (!p->node[0] || wall_now().us - p->since_us < PLANNED_WORK_MAX.us);
+        if (group >= 0 && strcmp(p->code, "no-failover") == 0)
+                return is_planned_loss_of_failover(mon, group, p);
+        if (node < 0 || p->severity == SEVERITY_SERVICE_DOWN)
+                return false;
+        const struct member *m = &cluster_document(core->cluster)->member[node];
+        /* A standby stops the node's real servers. */
+        if (is_timed_standby(m) && strcmp(p->code, "real-server-down") == 0)
+                return true;
+        return (m->standby || m->detached || has_shut_down(core, node)) && is_within(p, PLANNED_WORK_MAX);
 }
 
 /* Returns whether `p` is a symptom of the failure `cause` of a node or its network. */
@@ -684,7 +719,7 @@ static bool observe(struct monitoring *mon, const struct survey *s, struct clust
         instant now = wall_now();
         span delay = p || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
 
-        if (!i->announced && (is_planned(mon->core, &i->problem) || (p && has_cause(mon, p)))) {
+        if (!i->announced && (is_planned(mon, &i->problem) || (p && has_cause(mon, p)))) {
                 i->consequence = true;
                 i->wait_until.us = 0;
         } else if (i->consequence) {
@@ -768,6 +803,9 @@ void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role r
         struct cluster_incident i;
         char announcer[80];
 
+        for (size_t k = 0; k < mon->core->config->node_count; k++)
+                if (!cluster_document(mon->core->cluster)->member[k].standby)
+                        mon->in_service_at_us[k] = wall_now().us;
         if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self) {
                 format_announcer(mon->core, (uint8_t)mon->core->self, announcer);
                 monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, ""),

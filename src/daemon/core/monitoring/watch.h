@@ -58,6 +58,8 @@ struct monitoring {
         /* Announced problems that have disappeared, but too recently to be announced as resolved. In these
          * entries, `since_us` is the time at which the problem disappeared. */
         struct problem_list disappeared_problems;
+        /* When each node was last seen outside standby, in UTC; 0 if this haven-core has never seen that. */
+        int64_t in_service_at_us[NODES_MAX];
 };
 
 struct watch_time monitoring_now(void);
