@@ -23,8 +23,9 @@ These commands run a job on only one node at a time. _applications.md_ has examp
 	*su*(1) for this purpose: they kill their command 2 s after SIGTERM, regardless of *--grace*.
 
 	Before the group leaves the node by *haven move*, *haven standby* or a stop of havend, _COMMAND_ and the processes that it started
-	receive SIGTERM, and then SIGKILL after the *--grace* time (default: 10s). The group does not stop until they have exited. If this node
-	hangs or loses contact with the cluster, the processes are killed before another node is allowed to start the group.
+	receive SIGTERM, and then SIGKILL after the *--grace* time (default: 10s). The group keeps serving until they have exited, and
+	*haven status* shows that wait. If this node hangs or loses contact with the cluster, the processes are killed before another node is
+	allowed to start the group.
 
 	A SIGTERM to *haven run* is passed on to all these processes. They get the *--grace* time even if _COMMAND_ exits at once, as a shell
 	script does. If _COMMAND_ exits without a preceding SIGTERM, its remaining processes are killed immediately. If you start *haven run*

@@ -456,6 +456,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
         case CLUSTER_EV_FAILED:
         case CLUSTER_EV_EPOCH_ENDED:
         case CLUSTER_EV_RESTARTING:
+        case CLUSTER_EV_STOP_DELAYED:
         case CLUSTER_EV_KEPT:
         case CLUSTER_EV_MIGRATED:
         case CLUSTER_EV_MIGRATION_LOST:

@@ -147,6 +147,9 @@ enum cluster_event_type {
         CLUSTER_EV_ELIGIBILITY,
         /* This node has begun (`yes` is true) or finished a local restart of resources of a running group. */
         CLUSTER_EV_RESTARTING,
+        /* The stop of the group has begun (`yes` is true) or ceased to wait for programs of `haven run`.
+         * `out_of_service` is set if the group serves no clients meanwhile. */
+        CLUSTER_EV_STOP_DELAYED,
         /* This node keeps `kept` connections of the group. The first report precedes CLUSTER_EV_RELEASED. */
         CLUSTER_EV_KEPT,
         /* An ACTION_MIGRATE_* has ended, and `yes` means success. After a failure on the source, the resource
@@ -469,6 +472,9 @@ enum link_state cluster_link_state(const struct cluster *c, uint8_t node, uint8_
                                    span *ret_silent);
 enum group_state cluster_group_state(const struct cluster *c, uint8_t group, instant now, char *text,
                                      size_t size);
+/* Returns the node on which a group with one owner serves its clients, or NODE_NONE. While a switchover or a stop
+ * is waiting, that is the former owner. */
+uint8_t cluster_serving_node(const struct cluster *c, uint8_t group, instant now);
 /* Returns the state on `node` of a group that runs everywhere. */
 enum group_state cluster_group_state_on_node(const struct cluster *c, uint8_t group, uint8_t node,
                                              instant now);

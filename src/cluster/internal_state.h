@@ -123,6 +123,7 @@ struct group_ownership {
         bool files_missing;
         uint8_t partial; /* this and the next two are from the last CLUSTER_EV_ELIGIBILITY */
         bool links_down, out_of_service;
+        bool awaits_programs, still_serves; /* as last reported by CLUSTER_EV_STOP_DELAYED */
         enum verification verification;
         bool pinned;
         uint32_t kept; /* see group_report.kept */

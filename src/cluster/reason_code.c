@@ -127,8 +127,9 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @group: The node that runs the group is unreachable, and the cluster waits for that node
          * (setting `failover-delay`). Remedy: Run `haven move` to fail over now. */
         [CODE_FAILOVER_DELAYED] = "failover-delayed",
-        /* Manual: @event group-waits: The group is waiting for the programs started by `haven run` to exit
-         * before it stops. */
+        /* Manual: @group: The group stops or moves when the programs started by `haven run` have exited.
+         * @event group-waits: The group is waiting for the programs started by `haven run` to exit before it
+         * stops. */
         [CODE_WAITING_FOR_PROGRAMS] = "waiting-for-programs",
         /* Manual: @event group-broken: A resource or a health check of the group has failed on this node.
          * The text says whether haven attempts a restart. */

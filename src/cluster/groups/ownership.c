@@ -61,6 +61,8 @@ void ownership_set_state(struct cluster *c, uint8_t g, enum ownership_state hold
                 c->ownership[g].freezing.parked = (struct epoch){0};
         c->ownership[g].state = hold;
         c->ownership[g].held &= hold == OWNERSHIP_FAILED;
+        if (hold != OWNERSHIP_STOPPING)
+                c->ownership[g].awaits_programs = c->ownership[g].still_serves = false;
         if (hold != OWNERSHIP_STARTING) {
                 c->ownership[g].freezing.phase = FREEZE_NONE;
                 c->ownership[g].freezing.resuming = false;
@@ -132,6 +134,8 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .freeze = freeze_reported_phase(c, g),
                 .verification = t->verification,
                 .pinned = t->pinned,
+                .awaits_programs = t->awaits_programs,
+                .still_serves = t->still_serves,
                 .kept = t->kept,
                 .repair = t->state == OWNERSHIP_FAILED ? t->repair : 0,
                 .migration = phase,

@@ -167,6 +167,7 @@ static bool is_event_expected(const struct group_ownership *t, const struct clus
                 return (t->state == OWNERSHIP_STARTED || t->state == OWNERSHIP_STARTING || t->held) &&
                        epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_KEPT: return t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_WARM;
+        case CLUSTER_EV_STOP_DELAYED:
         case CLUSTER_EV_RELEASED: return t->state == OWNERSHIP_STOPPING;
         case CLUSTER_EV_STOPPED: return t->state == OWNERSHIP_STOPPING || t->state == OWNERSHIP_STOP_FAILED;
         case CLUSTER_EV_STOP_FAILED: return t->state != OWNERSHIP_NONE;
@@ -216,6 +217,11 @@ void ownership_handle_event(struct cluster *c, const struct cluster_event *event
         case CLUSTER_EV_KEPT:
                 c->changed |= ownership->kept != event->kept;
                 ownership->kept = event->kept;
+                break;
+        case CLUSTER_EV_STOP_DELAYED:
+                ownership->awaits_programs = event->yes;
+                ownership->still_serves = event->yes && !event->out_of_service;
+                c->changed = true;
                 break;
         case CLUSTER_EV_RELEASED:
                 ownership->released = true;

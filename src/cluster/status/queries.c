@@ -610,10 +610,6 @@ static enum group_state owned_group_state(const struct cluster *c, uint8_t g, co
             !r->text[0])
                 state_reason_set(r, CODE_WAITING_FOR_STORAGE,
                                  "waiting for access to the storage (unfencing)");
-        if (!r->text[0] && h.state < OWNERSHIP_STARTING && a->from != NODE_NONE && a->from != a->owner &&
-            cluster_group_state_on_node(c, g, a->from, now) == GROUP_STARTED)
-                state_reason_set(r, CODE_NONE, "still running on %s, until %s is ready to take over",
-                                 cluster_node_name(c, a->from), cluster_node_name(c, a->owner));
         return GROUP_STARTING;
 }
 
@@ -637,6 +633,59 @@ static enum group_state explain_repair(const struct cluster *c, uint8_t g, const
         return GROUP_BLOCKED;
 }
 
+uint8_t cluster_serving_node(const struct cluster *c, uint8_t group, instant now)
+{
+        const struct assignment *a = group_assignment(c, group);
+
+        if (!a || c->settings->group[group].everywhere)
+                return NODE_NONE;
+        const uint8_t nodes[] = {a->owner, a->from};
+        for (size_t i = 0; i < sizeof(nodes); i++)
+                if (nodes[i] != NODE_NONE && is_online(c, nodes[i], now) &&
+                    (cluster_group_state_on_node(c, group, nodes[i], now) == GROUP_STARTED ||
+                     cluster_group_report(c, nodes[i], group).still_serves))
+                        return nodes[i];
+        return NODE_NONE;
+}
+
+/* Returns the name of a group that is leaving the node, and must stop before `g` does, or NULL. */
+static const char *find_leaving_dependent(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        for (uint8_t o = 0; o < c->settings->group_count; o++) {
+                const struct assignment *a = group_assignment(c, o);
+
+                if (c->settings->group[o].after & 1ULL << g && a && a->from == node &&
+                    cluster_group_report(c, node, o).state >= OWNERSHIP_STARTING)
+                        return c->settings->group[o].name;
+        }
+        return NULL;
+}
+
+/* Explains why the group has not yet left its former node, and whether it serves clients there. */
+static void explain_delayed_stop(const struct cluster *c, uint8_t g, const struct assignment *a, instant now,
+                                 struct state_reason *r)
+{
+        uint8_t node = a->from != NODE_NONE ? a->from : a->owner;
+
+        if (node == NODE_NONE || !is_online(c, node, now))
+                return;
+        const char *name = cluster_node_name(c, node), *dependent = find_leaving_dependent(c, g, node);
+        bool serves = cluster_serving_node(c, g, now) == node;
+        bool has_target = a->owner != NODE_NONE && a->owner != node;
+
+        if (cluster_group_report(c, node, g).awaits_programs)
+                state_reason_set(r, CODE_WAITING_FOR_PROGRAMS,
+                                 "%s on %s%s until the programs started by 'haven run' have exited",
+                                 serves ? "still running" : "cannot stop", name, serves ? "," : "");
+        else if (!serves || !has_target || r->text[0])
+                return;
+        else if (dependent && cluster_group_report(c, a->owner, g).state != OWNERSHIP_NONE)
+                state_reason_set(r, CODE_NONE, "still running on %s, until %s has stopped", name, dependent);
+        else if (cluster_group_report(c, a->owner, g).state < OWNERSHIP_STARTING)
+                state_reason_set(r, CODE_NONE, "still running on %s, until %s is ready to take over", name,
+                                 cluster_node_name(c, a->owner));
+}
+
 static enum group_state compute_group_state(const struct cluster *c, uint8_t group, instant now,
                                             struct state_reason *r)
 {
@@ -654,8 +703,11 @@ static enum group_state compute_group_state(const struct cluster *c, uint8_t gro
                 return everywhere_group_state(c, group, a, now, r);
         if (a->repair && a->admin == GROUP_ENABLED)
                 return explain_repair(c, group, a, r);
-        return a->owner == NODE_NONE ? unowned_group_state(c, group, a, r)
-                                     : owned_group_state(c, group, a, now, r);
+        enum group_state state = a->owner == NODE_NONE ? unowned_group_state(c, group, a, r)
+                                                       : owned_group_state(c, group, a, now, r);
+        if (state == GROUP_STARTING || state == GROUP_STOPPING)
+                explain_delayed_stop(c, group, a, now, r);
+        return state;
 }
 
 enum group_state cluster_group_state(const struct cluster *c, uint8_t group, instant now, char *text,

@@ -257,6 +257,32 @@ static void packet_decode_planned(struct reader *r, struct message *m)
         }
 }
 
+static void encode_delayed_stops(struct writer *w, const struct message *m)
+{
+        uint64_t waiting = 0, serving = 0;
+
+        for (size_t i = 0; i < m->group_count; i++) {
+                waiting |= (uint64_t)m->group[i].awaits_programs << i;
+                serving |= (uint64_t)m->group[i].still_serves << i;
+        }
+        if (!waiting && !serving)
+                return;
+        uint8_t *content = writer_begin_field(w, SECTION_DELAYED_STOPS);
+        writer_put_u64(w, waiting);
+        writer_put_u64(w, serving);
+        writer_end_part(w, content);
+}
+
+static void decode_delayed_stops(struct reader *r, struct message *m)
+{
+        uint64_t waiting = reader_get_u64(r), serving = reader_get_u64(r);
+
+        for (size_t i = 0; i < m->group_count; i++) {
+                m->group[i].awaits_programs = waiting >> i & 1;
+                m->group[i].still_serves = serving >> i & 1;
+        }
+}
+
 const char *packet_result_name(enum packet_result refusal)
 {
         assert(refusal < PACKET_RESULT_COUNT);
@@ -549,6 +575,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         encode_group_numbers(&w, m, SECTION_KEPT);
         encode_group_numbers(&w, m, SECTION_REPAIRS);
         encode_replica_details(&w, m, SECTION_LAST_SYNC_SETS);
+        encode_delayed_stops(&w, m);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -781,6 +808,7 @@ static enum packet_result decode_section(uint8_t tag, struct reader *r, struct m
         case SECTION_REPAIRS: decode_group_numbers(r, m, tag, &good); break;
         case SECTION_PARTIAL: packet_decode_partial_groups(r, m, &good); break;
         case SECTION_PLANNED: packet_decode_planned(r, m); break;
+        case SECTION_DELAYED_STOPS: decode_delayed_stops(r, m); break;
         case SECTION_PIGGYBACK:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:

@@ -76,6 +76,9 @@ enum packet_section_tag {
         /* For each group with replica_report.last_known: group u32, node u8, version, voters u64, set u64. Must
          * come after SECTION_REPLICA_REPORTS. */
         SECTION_LAST_SYNC_SETS,
+        /* The masks of group_report.awaits_programs and still_serves (two u64), by the position of each group in
+         * SECTION_GROUP_REPORTS. Must come after that section. Absent if both are 0. */
+        SECTION_DELAYED_STOPS,
         SECTION_TAG_COUNT,
 };
 

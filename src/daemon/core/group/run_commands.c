@@ -35,9 +35,10 @@ struct run_commands {
         size_t count;
         /* The groups that will be stopped when their `haven run` programs have exited. IDs are stored because
          * a reload can change the indices. */
-        struct {
+        struct delayed_stop {
                 uint32_t id;
                 instant since;
+                bool awaits_programs, serves; /* as last reported to the state machine */
         } stopping[GROUPS_MAX];
 };
 
@@ -169,6 +170,33 @@ static bool must_wait_for_drain(const struct core *core, int group)
                instant_before(instant_now(), core->drain_end);
 }
 
+static bool are_resources_running(const struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+
+        for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++)
+                if (!config_resource_is_independent(&g->resource[i]) &&
+                    text_has_word("starting stopping stopped failed",
+                                  engine_get_resource_view(core->engine, group, i).state))
+                        return false;
+        return true;
+}
+
+/* Tells the other nodes what the stop waits for, so that they do not take the wait for an outage. */
+static void report_wait(struct core *core, int group, struct delayed_stop *stop, bool awaits_programs)
+{
+        bool serves = awaits_programs && are_resources_running(core, group);
+
+        if (stop->awaits_programs == awaits_programs && stop->serves == serves)
+                return;
+        stop->awaits_programs = awaits_programs;
+        stop->serves = serves;
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_STOP_DELAYED,
+                                                          .group = (uint8_t)group,
+                                                          .yes = awaits_programs,
+                                                          .out_of_service = !serves});
+}
+
 static void on_poll_timer(uv_timer_t *timer)
 {
         struct run_commands *r = timer->data;
@@ -177,8 +205,11 @@ static void on_poll_timer(uv_timer_t *timer)
         for (size_t i = r->count; i-- > 0;) {
                 uint32_t id = r->stopping[i].id;
                 int group = core_group_index(core->config, id);
-                if ((must_wait_for_commands(core, id) && !is_grace_over(r, id, r->stopping[i].since)) ||
-                    must_wait_for_drain(core, group))
+                bool waits = must_wait_for_commands(core, id) && !is_grace_over(r, id, r->stopping[i].since);
+
+                if (group >= 0)
+                        report_wait(core, group, &r->stopping[i], waits);
+                if (waits || must_wait_for_drain(core, group))
                         continue;
                 r->stopping[i] = r->stopping[--r->count];
                 if (group >= 0)
@@ -204,8 +235,7 @@ void core_stop_group_after_commands(struct core *core, int group)
                 stop_group_now(core, group);
                 return;
         }
-        r->stopping[r->count].id = g->id;
-        r->stopping[r->count++].since = instant_now();
+        r->stopping[r->count++] = (struct delayed_stop){.id = g->id, .since = instant_now()};
         uv_timer_start(&r->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
 }
 

@@ -511,7 +511,8 @@ enum impact { IMPACT_NONE, IMPACT_RUNS, IMPACT_MOVED, IMPACT_DOWN };
 static enum impact get_impact(const struct core *core, int group, int64_t since_us)
 {
         const struct problem_list *list = core_problems_get_list(core);
-        bool runs = monitoring_is_group_running(core, group);
+        bool runs = monitoring_is_group_running(core, group) ||
+                    cluster_serving_node(core->cluster, (uint8_t)group, instant_now()) != NODE_NONE;
 
         for (const struct problem *p = list->item; p < list->item + list->count; p++)
                 if (p->severity == SEVERITY_SERVICE_DOWN && (p->confirmed || !runs) &&
@@ -542,16 +543,16 @@ void monitoring_describe_impact(void *user, const struct notification *lead, cha
         }
         if (worst == IMPACT_NONE)
                 return;
-        const struct assignment *a = core_assignment(core, group);
+        uint8_t server = cluster_serving_node(core->cluster, (uint8_t)group, instant_now());
         const char *name = core->config->group[group].name;
         size_t n;
         if (worst == IMPACT_DOWN)
                 n = text_format(text, size, "%s is not serving clients", name);
-        else if (!a || a->owner == NODE_NONE || (worst == IMPACT_RUNS && count > 1))
+        else if (server == NODE_NONE || (worst == IMPACT_RUNS && count > 1))
                 n = text_format(text, size, "clients are served");
         else
                 n = text_format(text, size, "%s %s on %s", name, worst == IMPACT_MOVED ? "now runs" : "runs",
-                                core->config->node[a->owner].name);
+                                core->config->node[server].name);
         if (worst != IMPACT_RUNS && count > 1)
                 text_format(text + n, size - n, " (and %d more)", count - 1);
 }

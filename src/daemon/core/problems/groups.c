@@ -27,6 +27,7 @@ static bool is_transient_state(enum group_state state, enum reason_code code)
         case CODE_OWNER_UNREACHABLE:
         case CODE_WAITING_FOR_CAPACITY:
         case CODE_WAITING_FOR_DEPENDENCY:
+        case CODE_WAITING_FOR_PROGRAMS:
         case CODE_WAITING_FOR_DATA_REPORT:
         case CODE_ENTERING_EVERYWHERE: return true;
         default: return false;
@@ -264,10 +265,9 @@ static void raise_enabled_group_problems(struct core *core, int group, const str
         const struct assignment *a = core_assignment(core, group);
         struct state_reason reason;
         enum group_state state = cluster_group_status(core->cluster, (uint8_t)group, to->now, &reason);
-        /* The source of a switchover serves while it waits for the target. */
-        bool is_preparing = state == GROUP_STARTING && reason.code == CODE_NONE && a &&
-                            a->from != NODE_NONE &&
-                            core_group_state_on(core, group, a->from, to->now) == GROUP_STARTED;
+        uint8_t server = cluster_serving_node(core->cluster, (uint8_t)group, to->now);
+        /* The source of a switchover serves while it waits, whatever it waits for. */
+        bool is_preparing = (state == GROUP_STARTING || state == GROUP_STOPPING) && server != NODE_NONE;
 
         if (a)
                 raise_recorded_group_failures(core, group, a->failed, to);
@@ -293,7 +293,7 @@ static void raise_enabled_group_problems(struct core *core, int group, const str
                 raise_group_state_problem(core, group, state, &reason, to)->confirmed |=
                         has_been_down_for_long(core, group, to->now);
         else if (g->replicated && a)
-                raise_replica_problems(core, group, is_preparing ? a->from : a->owner, to);
+                raise_replica_problems(core, group, is_preparing ? server : a->owner, to);
         if (state == GROUP_STARTED && is_restarting_here(core, group))
                 raise_group_state_problem(core, group, GROUP_STARTING, &(struct state_reason){0}, to)
                         ->confirmed |= has_been_down_for_long(core, group, to->now);

@@ -245,6 +245,21 @@ static void repairs_and_last_sync_sets_are_sent_as_recorded(void **state)
         assert_memory_equal(body, golden, n);
 }
 
+static void delayed_stops_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-delayed-stop.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.group[0].awaits_programs = message.group[0].still_serves = true;
+        message.group[1].awaits_programs = true;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(back.group[0].awaits_programs && back.group[0].still_serves);
+        assert_true(back.group[1].awaits_programs && !back.group[1].still_serves);
+}
+
 static void maintenance_commands_are_sent_as_recorded(void **state)
 {
         static const enum cluster_command_type kinds[] = {
@@ -682,6 +697,7 @@ int main(void)
                 cmocka_unit_test(sync_candidates_are_sent_as_recorded),
                 cmocka_unit_test(partial_groups_are_sent_as_recorded),
                 cmocka_unit_test(groups_out_of_service_are_sent_as_recorded),
+                cmocka_unit_test(delayed_stops_are_sent_as_recorded),
                 cmocka_unit_test(kept_connections_are_sent_as_recorded),
                 cmocka_unit_test(verifications_are_sent_as_recorded),
                 cmocka_unit_test(repairs_and_last_sync_sets_are_sent_as_recorded),

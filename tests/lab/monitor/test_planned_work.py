@@ -1,0 +1,168 @@
+"""Planned work notifies nobody, but only for the time that haven-alerts(7) allows."""
+import pytest
+
+from lab import now, sleep, wait_for
+from lab.alerts import Receiver
+from lab.files import program
+from lab.haven import group_text, process_text
+from lab.health import problems, wait_healthy, wait_problem
+from lab.nodes import haven
+
+pytestmark = pytest.mark.simulated
+PAIR = ["alpha", "beta"]
+PLANNED_WORK = 600
+LATENCY = 4  # Problems and incidents are each examined once a second, and notifications are then gathered.
+JOBS_EXIT = "the programs started by 'haven run' have exited"
+STUBBORN = "#!/bin/sh\ntrap '' TERM\nexec sleep 1d\n"
+DIRECTOR = """
+group servers { nodes = {alpha, beta, gamma}  everywhere = yes  %s }
+group lb {
+    nodes = {alpha, beta, gamma}
+    director farm {
+        backend = nft
+        masquerade = yes
+        pool all { real 10.77.0.1:7777 { }  real 10.77.0.2:7777 { }  real 10.77.0.3:7777 { }  check tcp { } }
+        virtual 10.77.0.111:7777 { pool = all }
+    }
+    address 10.77.0.111/24 { device = front }
+}
+"""
+
+
+def start(c):
+    c.start()
+    wait_healthy(c)
+    sleep(3)
+    return c
+
+
+def test_forgotten_standby_is_reported_once(lab, cluster):
+    alert = Receiver(lab)
+    c = start(cluster(extra=alert.section))
+    c.haven("standby", "beta")
+    began = now()
+    sleep(PLANNED_WORK + LATENCY)
+    assert alert.summaries() == ["problem problem web"]
+    assert alert.all()[0].at - began >= PLANNED_WORK and "beta: in standby" in alert.all()[0].text
+    sleep(60)
+    c.haven("online", "beta")
+    sleep(5 + LATENCY)
+    assert alert.summaries() == ["problem problem web", "resolved problem web"]
+
+
+@pytest.mark.parametrize("returns", [True, False])
+def test_standby_with_a_duration_is_reported_only_if_it_does_not_end(lab, cluster, returns):
+    alert = Receiver(lab)
+    c = start(cluster(extra=alert.section))
+    c.haven("standby", "beta", "for", "12m")
+    sleep(12 * 60 - 1)
+    assert alert.summaries() == []
+    if not returns:
+        c.haven("standby", "beta")
+    sleep(40 + LATENCY)
+    assert alert.summaries() == ([] if returns else ["problem problem web"])
+
+
+def crowded(cluster, alert, nodes):
+    """Three nodes. While the group "mail" runs, beta cannot take "web"."""
+    c = cluster(nodes=3, arbiter="none", extra=alert.section, groups=[
+        group_text("web", nodes, "10.77.0.111", "apart = mail"),
+        group_text("mail", ["beta"], "10.77.0.112", "initial-state = stopped  priority = 10")])
+    c.start(wait=False)
+    c.wait_group("web", "alpha")
+    wait_healthy(c)
+    sleep(3)
+    return c
+
+
+@pytest.mark.parametrize("nodes, earlier", [(PAIR, 0), ([*PAIR, "gamma"], 60)], ids=["outside the group", "in the group"])
+def test_third_node_in_standby_silences_nothing(lab, cluster, nodes, earlier):
+    alert = Receiver(lab)
+    c = crowded(cluster, alert, nodes)
+    c.haven("standby", "gamma")
+    sleep(earlier)
+    c.haven("start", "mail")
+    sleep(15 + 2 * LATENCY)
+    assert problems(c["alpha"].status(), "no-failover", group="web") and alert.summaries()[:1] == ["problem problem web"]
+
+
+def test_standby_is_planned_although_a_third_node_is_occupied(lab, cluster):
+    alert = Receiver(lab)
+    c = crowded(cluster, alert, [*PAIR, "gamma"])
+    c.haven("start", "mail")
+    sleep(30)
+    c.haven("standby", "gamma")
+    wait_problem(c, "no-failover", group="web")
+    sleep(60)
+    assert alert.summaries() == []
+
+
+def test_real_server_on_a_forgotten_node_is_reported(lab, cluster):
+    alert = Receiver(lab)
+    c = cluster(nodes=3, arbiter="none", service=None, extra=alert.section, groups=[DIRECTOR % process_text()])
+    for machine in c.machines():
+        machine.run("sysctl", "-qw", "net.ipv4.ip_forward=1")
+    start(c).haven("standby", "gamma")
+    wait_problem(c, "real-server-down")
+    sleep(PLANNED_WORK - 30)
+    assert alert.summaries() == []
+    sleep(30 + LATENCY)
+    assert alert.summaries() == ["down problem lb"]
+
+
+def run_stubborn_job(lab, c, group="web"):
+    c.machine("alpha").start("run", *haven(c, "alpha", "run", "--grace", "1m", group, "--", program(lab, "job", STUBBORN)))
+
+
+def described(c, group="web"):
+    """The state, the code and the text of the group, on which all nodes must agree."""
+    seen = {(g["state"], g["code"], g["text"]) for node in c.running() for g in node.status()["groups"] if g["name"] == group}
+    assert len(seen) == 1, seen
+    return seen.pop()
+
+
+def outages(c):
+    return [p["cause"] for node in c.running() for p in problems(node.status(), severity="service-down")]
+
+
+@pytest.mark.parametrize("words", [["move", "web", "beta"], ["standby", "alpha", "--wait"]], ids=" ".join)
+def test_switchover_that_waits_for_a_job_is_no_outage(lab, cluster, prober, words):
+    alert = Receiver(lab)
+    c = start(cluster(service="process", extra=alert.section))
+    client = prober(c.address)
+    run_stubborn_job(lab, c)
+    began = now()
+    command = c.machine("beta").start("command", *haven(c, "beta", *words))
+    for _ in range(3):
+        sleep(19)
+        assert outages(c) == [] and client.node() == "alpha"
+        assert described(c) == ("starting", "waiting-for-programs", "still running on alpha, until " + JOBS_EXIT)
+    assert command.wrapper.wait(10) == 0 and (JOBS_EXIT in command.output() or words[0] == "standby")
+    assert 60 <= c.watcher.taken(c.address, "beta", began) < 60.5
+    sleep(30)
+    assert alert.summaries() == [] and client.longest(began, now()) <= 0.1
+
+
+def test_groups_that_wait_for_the_job_of_another_are_no_outage(lab, cluster):
+    alert = Receiver(lab)
+    c = start(cluster(extra=alert.section, groups=[group_text("db", PAIR, "10.77.0.112"),
+                                                   group_text("web", PAIR, "10.77.0.111", "after = db  with = db")]))
+    run_stubborn_job(lab, c)
+    c.haven("standby", "alpha")
+    sleep(40)
+    assert outages(c) == [] == alert.summaries() and all(map(c.machine("alpha").holds, ["10.77.0.111", "10.77.0.112"]))
+    assert described(c)[2] == "still running on alpha, until " + JOBS_EXIT
+    assert described(c, "db")[2] == "still running on alpha, until web has stopped"
+    c.wait_group("web", "beta", timeout=21)
+
+
+def test_failure_during_the_wait_for_a_job_is_an_outage(lab, cluster):
+    alert, server = Receiver(lab), program(lab, "server", "#!/bin/sh\ntest ! -e /run/broken && exec sleep 2d\n")
+    c = start(cluster(extra=alert.section, groups=[group_text("web", PAIR, "10.77.0.111", first="process app { command = %s }" % server)]))
+    run_stubborn_job(lab, c)
+    c.haven("standby", "alpha")
+    sleep(10)
+    c.machine("alpha").run("touch", "/run/broken")
+    c.machine("alpha").kill(c.machine("alpha").pids("sleep", "2d"))
+    wait_for(lambda: "down group-failed web" in alert.summaries(), 25 + LATENCY, alert.summaries)
+    assert c["beta"].status()["health"] == "critical" and described(c)[2] == "cannot stop on alpha until " + JOBS_EXIT
