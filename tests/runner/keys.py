@@ -13,7 +13,7 @@ BUILD = ("meson", "Makefile", "tests/runner/builds.py")
 PRODUCT = BUILD + ("src/", "include/", "bin/", "packaging/", "debian/")
 PAGES = ("docs/", "man/", "README.md")
 LABS = ("tests/lab/", "tests/guest/")
-LAB_TOOLS = ("tests/lab", "tests/lab/lab", "tests/lab/simclock")
+LAB_TOOLS = ("tests/lab", "tests/lab/lab", "tests/lab/simclock", "tests/lab/fake_database")
 SIMULATOR = BUILD + ("sim/", "src/base/", "src/cluster/", "src/quorum/disk/", "src/mirror/manifest/", "tests/rules/",
                      "tests/unit/cluster/")
 # These directories concern only the lab tests that mention one of the words. All other source files concern all tests.
