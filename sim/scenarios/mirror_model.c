@@ -114,6 +114,7 @@ static void replicate(struct mirror_model *m, uint8_t node, int k, int from)
         if (c->seen != primary->opened)
                 check_given_up_writes(m, node, k, primary);
         c->history = primary->history;
+        c->files = primary->files;
         c->seen = primary->opened;
         c->opened = 0;
         c->strict = c->damaged = false;
@@ -155,9 +156,14 @@ static void decide(struct mirror_model *m, uint8_t node, int k, enum mirror_duty
                                  .duty = duty,
                                  .served = c->process.served,
                                  .copy = c->process.status,
+                                 .last_use = m->last_use[node][k],
                                  .stopped_node = -1};
 
-        f.copy.content = MIRROR_CONTENT_COPY;
+        f.last_use.continues = world_node_runs_group(w, node, 0) &&
+                               epoch_equal(f.last_use.epoch, world_group_epoch(w, node, 0));
+        f.copy.content = position.timeline ? MIRROR_CONTENT_COPY
+                         : c->files        ? MIRROR_CONTENT_FOUND
+                                           : MIRROR_CONTENT_EMPTY;
         f.copy.position =
                 (struct mirror_position){.timeline = position.timeline, .version = position.version};
         f.copy.opened = c->opened;
@@ -224,7 +230,22 @@ static void step_copy(struct mirror_model *m, uint8_t node, int k)
 
 static bool is_serving(const struct mirror_model *m, uint8_t node)
 {
-        return m->copy[node][0].process.promoted && m->copy[node][1].process.promoted;
+        return m->copy[node][0].process.promoted &&
+               (m->copy[node][1].process.promoted || m->removed[node][1]);
+}
+
+static void update_last_use(struct mirror_model *m, uint8_t node, int k)
+{
+        struct mirror_last_use *last = &m->last_use[node][k];
+
+        if (is_serving(m, node))
+                *last = (struct mirror_last_use){.epoch = world_group_epoch(m->s->w, node, 0),
+                                                 .node = node,
+                                                 .mirrored = !m->removed[node][k]};
+        for (uint8_t i = 0; i < m->nodes; i++)
+                if (i != node && can_talk(m, node, i) && m->last_use[i][k].node != node &&
+                    epoch_compare(m->last_use[i][k].epoch, last->epoch) >= 0)
+                        *last = m->last_use[i][k];
 }
 
 static void step_node(struct mirror_model *m, uint8_t node)
@@ -232,12 +253,16 @@ static void step_node(struct mirror_model *m, uint8_t node)
         bool ready = true, preferred = true;
 
         for (int k = 0; k < MODEL_MIRRORS; k++) {
+                update_last_use(m, node, k);
+                if (m->removed[node][k])
+                        continue;
                 step_copy(m, node, k);
                 ready &= m->copy[node][k].process.decision.verdict.obstacle == MIRROR_READY;
                 preferred &= !m->copy[node][k].process.decision.less_preferred;
         }
         for (int k = 0; k < MODEL_MIRRORS && is_serving(m, node); k++)
-                serve(m, &m->copy[node][k], k);
+                if (!m->removed[node][k])
+                        serve(m, &m->copy[node][k], k);
         if (ready != m->ready[node])
                 world_set_prerequisite_missing(m->s->w, node, 0, !ready);
         if (preferred == m->degraded[node])
@@ -320,6 +345,14 @@ void mirror_model_power_on(struct mirror_model *m, uint8_t node)
         world_power_on(m->s->w, node);
         for (int k = 0; k < MODEL_MIRRORS; k++)
                 mirror_placement_init(&m->copy[node][k].process.memory, node_clock(m->s->w, node));
+}
+
+void mirror_model_configure(struct mirror_model *m, uint8_t node, int k, bool present)
+{
+        assert(k > 0); /* The first mirror tells whether the group serves. */
+        m->removed[node][k] = !present;
+        m->copy[node][k].process = (struct model_process){0};
+        mirror_placement_init(&m->copy[node][k].process.memory, node_clock(m->s->w, node));
 }
 
 void mirror_model_accept_loss(struct mirror_model *m, uint8_t node)

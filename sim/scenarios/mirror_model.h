@@ -20,6 +20,7 @@ struct model_copy {
         struct timelines history;
         uint64_t seen, opened;
         bool strict, damaged;
+        unsigned files; /* identifies the directory's contents from before the mirror; 0 if there were none */
         char note[MODEL_NODES][MIRROR_REPORT_SIZE];
         /* In memory. */
         struct model_process {
@@ -46,6 +47,9 @@ struct mirror_model {
         bool stalled[MODEL_NODES][MODEL_MIRRORS]; /* the replica receives nothing */
         bool operator_decided;
         bool ready[MODEL_NODES], degraded[MODEL_NODES]; /* as last reported to the cluster */
+        bool removed[MODEL_NODES][MODEL_MIRRORS];       /* the node's configuration lacks the mirror */
+        /* What each node knows about the last run of the group. */
+        struct mirror_last_use last_use[MODEL_NODES][MODEL_MIRRORS];
         struct model_copy copy[MODEL_NODES][MODEL_MIRRORS];
         size_t write_count;
         struct model_write write[MODEL_WRITES_MAX];
@@ -60,6 +64,8 @@ uint8_t mirror_model_server(const struct mirror_model *m);
 /* A primary loses its unsynced writes to each mirror in the mask `loses`. */
 void mirror_model_power_off(struct mirror_model *m, uint8_t node, unsigned loses);
 void mirror_model_power_on(struct mirror_model *m, uint8_t node);
+/* Reloads a configuration with or without the mirror. The node keeps its manifest. */
+void mirror_model_configure(struct mirror_model *m, uint8_t node, int k, bool present);
 /* Runs `haven files --accept-loss` for each mirror. */
 void mirror_model_accept_loss(struct mirror_model *m, uint8_t node);
 bool mirror_model_is_forked(const struct mirror_model *m, uint8_t node);

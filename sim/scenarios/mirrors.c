@@ -1,4 +1,4 @@
-/* Scenarios in which group0 has two mirrors (mirror rules M19 to M22 and M32 to M34). */
+/* Scenarios in which group0 has two mirrors (mirror rules M19 to M22, M32 to M34, M44 and M45). */
 #include "scenarios/mirror_model.h"
 #include "world/arbiter_model.h"
 
@@ -134,6 +134,55 @@ static void nodes_complete_each_other(struct scenario_context *s)
         free(m);
 }
 
+/* Node 1 runs the group without the second mirror, which is then added. The seed selects whether the nodes have
+ * manifests from an earlier use, which of them have files, and which reloads first. */
+static void add_mirror(struct scenario_context *s, bool stopped)
+{
+        struct mirror_model *m = mirror_model_new(s, 2, false);
+        bool has_manifests = s->seed & 1;
+        unsigned in_use = s->seed & 2 ? 0 : 2;
+        uint8_t first = s->seed & 4 ? 0 : 1;
+
+        for (uint8_t i = 0; i < 2; i++) {
+                mirror_model_configure(m, i, 1, false);
+                if (!has_manifests)
+                        m->copy[i][1] = (struct model_copy){0};
+        }
+        m->operator_decided = true;
+        scenario_issue_command(s, COMMAND_STANDBY, 0, 0, SPAN_ZERO);
+        mirror_model_run(m, span_s(10));
+        expect_server(m, 1, SPAN_ZERO);
+        m->copy[0][1].files = 1;
+        m->copy[1][1].files = in_use;
+        if (stopped)
+                scenario_issue_command(s, COMMAND_STOP, 0, NODE_NONE, SPAN_ZERO);
+        mirror_model_run(m, span_s(1));
+        mirror_model_configure(m, first, 1, true);
+        mirror_model_run(m, span_s(5));
+        if (!stopped)
+                expect_server(m, 1, SPAN_ZERO);
+        mirror_model_configure(m, !first, 1, true);
+        scenario_issue_command(s, COMMAND_ONLINE, 0, 0, SPAN_ZERO);
+        if (stopped)
+                scenario_issue_command(s, COMMAND_START, 0, NODE_NONE, SPAN_ZERO);
+        mirror_model_run(m, span_s(15));
+        expect_server(m, 0, span_s(5));
+        for (uint8_t i = 0; i < 2; i++)
+                scenario_expect(s, m->copy[i][1].files == in_use && !mirror_model_is_forked(m, i),
+                                "node %u lacks the files that were in use", i);
+        free(m);
+}
+
+static void add_mirror_to_running_group(struct scenario_context *s)
+{
+        add_mirror(s, false);
+}
+
+static void add_mirror_to_stopped_group(struct scenario_context *s)
+{
+        add_mirror(s, true);
+}
+
 static void inject_random_fault(struct mirror_model *m)
 {
         struct world *w = m->s->w;
@@ -224,6 +273,14 @@ const struct scenario scenarios_mirrors[] = {
          "the nodes complete each other's files before the group starts",
          {.nodes = 2, .arbiter = &arbiter_ping},
          nodes_complete_each_other},
+        {"mirror-added",
+         "a mirror that is added to a running group starts from the files of that group's node",
+         {.nodes = 2, .arbiter = &arbiter_witness},
+         add_mirror_to_running_group},
+        {"mirror-added-while-stopped",
+         "a mirror that is added to a stopped group starts from the files of the node that last ran it",
+         {.nodes = 2, .arbiter = &arbiter_witness},
+         add_mirror_to_stopped_group},
         {"mirror-random-weak-arbiter",
          "random power cuts and stalls lose no more than the setting loss, and end by themselves",
          {.nodes = 2, .arbiter = &arbiter_ping},

@@ -95,7 +95,7 @@ static struct mirror_verdict verdict(enum mirror_obstacle obstacle, int node)
 
 void mirror_placement_init(struct mirror_memory *m, instant now)
 {
-        *m = (struct mirror_memory){.started = now, .owner = -1, .successor = -1};
+        *m = (struct mirror_memory){.started = now, .owner = -1, .last_owner = -1, .successor = -1};
 }
 
 void mirror_placement_set_owner(struct mirror_memory *m, int self, int owner, struct epoch epoch, instant now)
@@ -111,6 +111,7 @@ void mirror_placement_set_owner(struct mirror_memory *m, int self, int owner, st
         if (owner != self && (owner >= 0 || !epoch_equal(epoch, m->epoch)))
                 m->complete = false;
         m->owner = owner;
+        m->last_owner = owner >= 0 ? owner : m->last_owner;
         m->epoch = epoch;
 }
 
@@ -146,21 +147,47 @@ static span lag_of(const struct mirror_memory *m)
                        : SPAN_FOREVER;
 }
 
-/* --- Whether the files are recent enough (M19, M22) --- */
+/* --- The first primary (M44) --- */
+
+/* Returns true if the group last ran without this mirror. A copy from an earlier use of the directory then says
+ * nothing about the files. The record is obsolete once this node has replicated them. */
+static bool is_added_to_group(const struct mirror_memory *m, const struct mirror_facts *f)
+{
+        return !epoch_is_none(f->last_use.epoch) && !f->last_use.mirrored && !f->in_doubt &&
+               !(f->copy.content == MIRROR_CONTENT_COPY && is_set(m->up_to_date_at));
+}
+
+/* A running group waits for no other node. A stopped one does, because that node might have run it since. */
+static struct mirror_verdict judge_added_mirror(const struct mirror_facts *f)
+{
+        if (f->last_use.node != f->self)
+                return verdict(MIRROR_FILES_IN_USE_ELSEWHERE, f->last_use.node);
+        for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++)
+                if ((p->offline || f->notes_pending) && !f->last_use.continues &&
+                    f->duty < MIRROR_DUTY_PROMOTED)
+                        return verdict(MIRROR_FIRST_REPORT_MISSING, p->node);
+        return verdict(MIRROR_READY, -1);
+}
 
 /* The first primary's files become the initial content. All other nodes must have reported that they have no
- * copy. A node with files takes precedence over an empty one. */
-static struct mirror_verdict judge_first_primary(const struct mirror_facts *f)
+ * copy. A node with files takes precedence over an empty one, and the last one to have had the group over other
+ * nodes with files. */
+static struct mirror_verdict judge_first_primary(const struct mirror_memory *m, const struct mirror_facts *f)
 {
+        int last = epoch_is_none(f->last_use.epoch) ? m->last_owner : f->last_use.node;
+
         for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++) {
                 enum mirror_content has = p->report.content;
                 if (has == MIRROR_CONTENT_UNKNOWN)
                         return verdict(MIRROR_FIRST_REPORT_MISSING, p->node);
-                if (has == MIRROR_CONTENT_COPY || (has == MIRROR_CONTENT_FOUND && has != f->copy.content))
+                if (has == MIRROR_CONTENT_COPY ||
+                    (has == MIRROR_CONTENT_FOUND && (has != f->copy.content || p->node == last)))
                         return verdict(MIRROR_FIRST_COPY_MISSING, p->node);
         }
         return verdict(MIRROR_READY, -1);
 }
+
+/* --- Whether the files are recent enough (M19, M22) --- */
 
 bool mirror_placement_lacks_final_changes(const struct mirror_facts *f)
 {
@@ -262,12 +289,12 @@ static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_
 {
         const struct mirror_copy *c = &f->copy;
 
-        if (c->chosen)
+        if (c->chosen || (c->content == MIRROR_CONTENT_COPY && f->duty >= MIRROR_DUTY_PROMOTED))
                 return verdict(MIRROR_READY, -1);
+        if (is_added_to_group(m, f))
+                return judge_added_mirror(f);
         if (c->content != MIRROR_CONTENT_COPY)
-                return judge_first_primary(f);
-        if (f->duty >= MIRROR_DUTY_PROMOTED)
-                return verdict(MIRROR_READY, -1);
+                return judge_first_primary(m, f);
         if (c->fork_timeline)
                 return judge_forked_node(f);
         if (f->in_doubt && judge_after_forced_quorum(f).obstacle != MIRROR_READY)
@@ -286,13 +313,20 @@ static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_
 }
 
 /* A former primary that merely restarts keeps its rank. A takeover raises the rank, and raises it twice if
- * this node has not replicated the last owner, whose own takeover it has then missed. */
+ * this node has not replicated the last owner, whose own takeover it has then missed. Adding the mirror
+ * counts as an operator's decision, which outranks the copies from an earlier use of the directory. */
 static uint64_t timeline_floor(const struct mirror_memory *m, const struct mirror_facts *f)
 {
         const struct mirror_copy *c = &f->copy;
         uint64_t newest = newer_timeline(newer_timeline(c->opened, c->position.timeline), c->fork_timeline);
         bool missed = m->successor >= 0 && instant_before(m->up_to_date_at, m->successor_since);
 
+        if (is_added_to_group(m, f)) {
+                for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++)
+                        newest = newer_timeline(
+                                newest, newer_timeline(p->report.opened, p->report.position.timeline));
+                return timeline_advance(newest, TIMELINE_DECISION_SHIFT, 1);
+        }
         if (c->opened >= c->position.timeline && m->successor < 0 && !c->fork_timeline)
                 return 0;
         return timeline_advance(newest, TIMELINE_TAKEOVER_SHIFT, missed ? 2 : 1);

@@ -1,5 +1,5 @@
-/* Decides whether this node may become the primary of a mirror (docs/internals/mirror-rules.md, M19 to M22
- * and M32 to M34). Placement gives a group only to a node that is ready for all of the group's mirrors.
+/* Decides whether this node may become the primary of a mirror (docs/internals/mirror-rules.md, M19 to M22,
+ * M32 to M34, M44 and M45). Placement gives a group only to a node that is ready for all of the group's mirrors.
  *
  * The caller keeps one struct mirror_memory for each mirror. Whenever a fact has changed, and at least once
  * a second, it calls mirror_placement_decide(), publishes the resulting report to the other nodes, and
@@ -85,6 +85,14 @@ enum mirror_duty {
         MIRROR_DUTY_SERVING,   /* The group's services can write. */
 };
 
+/* The node on which the group last ran (M44). */
+struct mirror_last_use {
+        struct epoch epoch; /* none: no node is known, and the other fields are not valid */
+        int node;
+        bool mirrored;  /* the mirror was a part of the group there, and had read all files */
+        bool continues; /* it is this node, which still has the group in that epoch */
+};
+
 struct mirror_facts {
         instant now;
         int self;
@@ -94,6 +102,8 @@ struct mirror_facts {
         enum mirror_duty duty;
         struct epoch served; /* the epoch in which this node last served */
         struct mirror_copy copy;
+        struct mirror_last_use last_use;
+        bool notes_pending; /* the reports of an online peer are still on their way */
         /* A primary that stopped before its last changes were replicated, and its final position (M21). */
         int stopped_node;
         struct mirror_position stopped_position;
@@ -105,6 +115,7 @@ struct mirror_memory {
         instant started;
         int owner; /* the node that runs the group; during a switchover, the one that it leaves */
         struct epoch epoch;
+        int last_owner; /* the latest `owner` other than -1 */
         /* The other node to which the group was last assigned, unless this node has been the primary since. */
         int successor;
         instant successor_since;
@@ -125,8 +136,9 @@ struct mirror_memory {
 
 enum mirror_obstacle {
         MIRROR_READY,
-        MIRROR_FIRST_REPORT_MISSING, /* before the first start, `node` has not said whether it has files */
-        MIRROR_FIRST_COPY_MISSING,   /* this node has no copy, and `node` has files */
+        MIRROR_FIRST_REPORT_MISSING,   /* before the first start, `node` has not said whether it has files */
+        MIRROR_FIRST_COPY_MISSING,     /* this node has no copy, and `node` has files */
+        MIRROR_FILES_IN_USE_ELSEWHERE, /* the mirror is new, and the group last ran on `node` */
         MIRROR_STOPPED_NODE_IS_AHEAD,
         MIRROR_PEER_IS_NEWER,
         MIRROR_FILES_LOST,    /* in a crash; `node` might have them */

@@ -259,6 +259,11 @@ void engine_set_replication(struct engine *e, int group, const struct replicatio
  * that the node that holds the group is healthy, so a move is a switchover. Call this function on every node
  * that the group lists. The call is idempotent. */
 void engine_set_group_owner(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
+/* Keeps the record of the node on which the group last ran. `runs_elsewhere` means that another node has started
+ * the group. The call is idempotent. */
+void engine_update_last_use(struct engine *e, int group, bool runs_elsewhere);
+/* Returns the node on which the group last ran, or -1 if that is unknown. */
+int engine_find_last_node(const struct engine *e, int group);
 /* Returns the last reported state of the group's database (resource/types/database/database.h), or NULL if
  * the group has none. */
 const struct replica_view *engine_get_replica_view(const struct engine *e, int group);

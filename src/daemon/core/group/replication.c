@@ -427,12 +427,22 @@ static bool needs_owner(const struct config_group *g)
         return false;
 }
 
+static bool runs_elsewhere(const struct core *core, int group, const struct assignment *a)
+{
+        return a && a->owner != NODE_NONE && a->owner != core->self && a->from == NODE_NONE &&
+               core_group_state_on(core, group, a->owner, instant_now()) == GROUP_STARTED;
+}
+
 void core_mirrors_update(struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct assignment *a = core_assignment(core, (int)i);
-                if (!needs_owner(g) || !core_group_has_node(g, core->self))
+                if (!core_group_has_node(g, core->self))
+                        continue;
+                if (!g->everywhere)
+                        engine_update_last_use(core->engine, (int)i, runs_elsewhere(core, (int)i, a));
+                if (!needs_owner(g))
                         continue;
                 bool moves = a && is_switchover_pending(core, (int)i, a);
                 uint8_t holder = !a ? NODE_NONE : a->from != NODE_NONE ? a->from : a->owner;

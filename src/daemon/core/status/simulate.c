@@ -200,6 +200,14 @@ static json_t *list_excluded_nodes(const struct core *core, const struct cluster
         return excluded;
 }
 
+static const char *find_last_node(const struct core *core, const char *group)
+{
+        int old = config_find_group(core->config, group);
+        int node = old < 0 ? -1 : engine_find_last_node(core->engine, old);
+
+        return node < 0 ? "" : core->config->node[node].name;
+}
+
 json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed)
 {
         auto_free struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
@@ -216,7 +224,8 @@ json_t *core_simulate_config(const struct core *core, const struct config *fresh
         json_t *groups = json_object();
         for (uint8_t g = 0; g < s->group_count; g++)
                 json_object_set_new(groups, s->group[g].name,
-                                    json_pack("{s:s, s:o}", "node",
+                                    json_pack("{s:s, s:s, s:o}", "last_node",
+                                              find_last_node(core, s->group[g].name), "node",
                                               to[g].to == NODE_NONE ? "" : s->node_name[to[g].to], "excluded",
                                               list_excluded_nodes(core, c, s, g, &to[g])));
         return groups;

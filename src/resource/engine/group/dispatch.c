@@ -4,6 +4,7 @@
 #include "base/problem/problem.h"
 #include "base/text.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/types/mirror/last_use.h"
 #include "resource/types/mirror/startup.h"
 
 #include <string.h>
@@ -98,6 +99,23 @@ bool group_waits_for_mirror_recovery(const struct resource_group *g, const struc
                         if (mirror_is_recovering(other->resource[i]))
                                 return true;
         return false;
+}
+
+void engine_update_last_use(struct engine *e, int group, bool runs_elsewhere)
+{
+        const struct resource_group *g = engine_group(e, group);
+
+        if (g->state == GROUP_UP && g->start_scope == ENGINE_START_ALL && !g->reload_queued)
+                mirror_last_use_record(&g->context->setup, g->name, g->epoch, g->resource, g->count);
+        else if (runs_elsewhere)
+                mirror_last_use_withdraw(&g->context->setup, g->name);
+}
+
+int engine_find_last_node(const struct engine *e, int group)
+{
+        const struct engine_setup *setup = &engine_group(e, group)->context->setup;
+
+        return mirror_last_use_find(setup, &setup->config->group[group], "").node;
 }
 
 bool group_delays_switchover(struct resource_group *g)

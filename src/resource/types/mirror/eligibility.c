@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "resource/types/mirror/last_use.h"
 
 #include <string.h>
 
@@ -24,6 +25,14 @@ bool mirror_has_remote_primary(const struct mirror_resource *m)
 }
 
 /* --- The facts --- */
+
+void mirror_update_note(const struct engine_setup *setup, const char *name, const char *text)
+{
+        const char *old = setup->notes ? setup->notes->get(setup->user, name) : NULL;
+
+        if (setup->notes && (old && text ? strcmp(old, text) != 0 : old != text))
+                (void)setup->notes->put(setup->user, name, text);
+}
 
 static void format_report_name(const struct mirror_resource *m, int node,
                                char name[static MIRROR_NOTE_NAME_SIZE])
@@ -57,9 +66,7 @@ static void publish_report(const struct mirror_resource *m)
                 return;
         format_report_name(m, setup->self, name);
         mirror_report_format(&report, text);
-        const char *old = setup->notes->get(setup->user, name);
-        if (!old || strcmp(old, text) != 0)
-                (void)setup->notes->put(setup->user, name, text);
+        mirror_update_note(setup, name, text);
 }
 
 static struct mirror_copy describe_copy(const struct mirror_status *s)
@@ -120,6 +127,18 @@ static void collect_peers(const struct mirror_resource *m, struct mirror_facts *
         }
 }
 
+static struct mirror_last_use find_last_use(const struct mirror_resource *m)
+{
+        const struct engine_setup *setup = &m->r.context->setup;
+        struct mirror_last_use last =
+                mirror_last_use_find(setup, resource_find_group(&m->r), m->r.config.name);
+        struct engine_epoch now = m->r.state == RESOURCE_STARTING ? m->r.epoch : m->owner_epoch;
+
+        last.continues = (m->r.state == RESOURCE_STARTING || m->owner == setup->self) &&
+                         epoch_equal(last.epoch, (struct epoch){.term = now.term, .n = now.n});
+        return last;
+}
+
 void mirror_decide(struct mirror_resource *m)
 {
         const struct engine_setup *setup = &m->r.context->setup;
@@ -130,7 +149,9 @@ void mirror_decide(struct mirror_resource *m)
                                  .weak_arbiter = config_risks_split_brain(setup->config),
                                  .in_doubt = setup->are_files_in_doubt &&
                                              setup->are_files_in_doubt(setup->user, m->r.group),
-                                 .duty = current_duty(m)};
+                                 .duty = current_duty(m),
+                                 .last_use = find_last_use(m),
+                                 .notes_pending = setup->notes && !setup->notes->is_synced(setup->user)};
         struct mirror_decision before = m->decision;
 
         if (f.duty == MIRROR_DUTY_SERVING)
@@ -196,6 +217,16 @@ void mirror_explain_obstacle(const struct mirror_resource *m, char *why, size_t 
         case MIRROR_FIRST_COPY_MISSING:
                 text_format(why, size, "waiting for the initial synchronization from %s%s%s", node,
                             lacks[0] ? "; " : "", lacks);
+                break;
+        case MIRROR_FILES_IN_USE_ELSEWHERE:
+                if (mirror_has_remote_primary(m))
+                        text_format(why, size, "waiting for the initial synchronization from %s%s%s", node,
+                                    lacks[0] ? "; " : "", lacks);
+                else
+                        text_format(
+                                why, size,
+                                "the group last ran on %s, whose files have not been replicated yet; run the group on that node, " ACCEPT_LOSS_HINT,
+                                node, path);
                 break;
         case MIRROR_STOPPED_NODE_IS_AHEAD:
                 text_format(

@@ -354,7 +354,10 @@ static void approve_or_refuse_promotion(struct mirror_resource *m)
         if (m->r.state != RESOURCE_STARTING || m->promotion_approved || !m->has_status)
                 return;
         mirror_decide(m);
-        if (m->status.mark == MIRROR_TREE_REPLICATED && m->decision.verdict.obstacle != MIRROR_READY) {
+        /* A directory that cannot be used at all is a failure of this node, which haven-mirror reports. */
+        bool usable =
+                m->status.mark != MIRROR_TREE_UNKNOWN && m->status.mark != MIRROR_TREE_DIRECTORY_REPLACED;
+        if (usable && m->decision.verdict.obstacle != MIRROR_READY) {
                 mirror_explain_obstacle(m, why, sizeof(why));
                 mirror_update_eligibility(m);
                 resource_report_phrase(&m->r, RESOURCE_EV_PRIMARY_LOST, "cannot become the primary: %s", why);

@@ -2,6 +2,7 @@
  *
  *   resource/types/mirror/mirror.c             runs haven-mirror and exchanges messages with it
  *   resource/types/mirror/eligibility.c         applies cluster/replication/mirror_placement.h
+ *   resource/types/mirror/last_use.c           records where each group last ran
  *   resource/types/mirror/switchover.c  makes sure that a switchover loses no files */
 #pragma once
 
@@ -86,6 +87,9 @@ struct mirror_resource {
 void mirror_request_status(struct mirror_resource *m);
 
 /* Defined in resource/types/mirror/eligibility.c. */
+/* Sets a note unless it already has that text, or deletes it if `text` is NULL. After an error, the next call
+ * tries again. */
+void mirror_update_note(const struct engine_setup *setup, const char *name, const char *text);
 /* Returns true if another node is the primary and is online. */
 bool mirror_has_remote_primary(const struct mirror_resource *m);
 /* Updates `m->decision` from the present facts. */

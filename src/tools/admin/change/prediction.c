@@ -517,6 +517,23 @@ static const char *find_restart_cause(const struct admin_session *s, const struc
         return NULL;
 }
 
+/* Appends to the text of the group's effect whose files each of its new mirrors begins with. */
+static void describe_new_mirrors(const struct config_group *old, const struct config_group *g,
+                                 const struct config *fresh, const char *last_node, json_t *effect)
+{
+        int node = last_node[0] ? config_find_node(fresh, last_node) : -1;
+        bool known = node >= 0 && memchr(g->node, node, g->node_count);
+
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                if (r->kind == RESOURCE_MIRROR && !(old && config_has_mirror(old, r->name)))
+                        json_object_set_new(
+                                effect, "text",
+                                json_sprintf(
+                                        "%s; mirror %s starts from the files on %s, and the other nodes quarantine files that differ",
+                                        json_get_string(effect, "text"), r->name,
+                                        known ? last_node : "the first node that has any"));
+}
+
 json_t *admin_predict_effects(const struct admin_session *s, const struct config *fresh,
                               const json_t *changed)
 {
@@ -553,6 +570,9 @@ json_t *admin_predict_effects(const struct admin_session *s, const struct config
                                    json_sprintf("can restart, because it starts after group %s", cause));
                 else
                         add_effect(effects, g->name, "stays", json_string("is not interrupted"));
+                describe_new_mirrors(old < 0 ? NULL : &s->config->group[old], g, fresh,
+                                     json_get_string(placement, "last_node"),
+                                     json_array_get(effects, (size_t)i));
         }
         for (size_t i = 0; i < s->config->group_count; i++)
                 if (config_find_group(fresh, s->config->group[i].name) < 0)
