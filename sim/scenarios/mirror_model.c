@@ -161,6 +161,8 @@ static void decide(struct mirror_model *m, uint8_t node, int k, enum mirror_duty
 
         f.last_use.continues = world_node_runs_group(w, node, 0) &&
                                epoch_equal(f.last_use.epoch, world_group_epoch(w, node, 0));
+        f.skips_database = m->skips_database && k == 0;
+        f.database_node = f.last_use.node;
         f.copy.content = position.timeline ? MIRROR_CONTENT_COPY
                          : c->files        ? MIRROR_CONTENT_FOUND
                                            : MIRROR_CONTENT_EMPTY;

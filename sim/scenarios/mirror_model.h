@@ -46,6 +46,7 @@ struct mirror_model {
         bool writes[MODEL_MIRRORS];               /* the service writes to the mirror */
         bool stalled[MODEL_NODES][MODEL_MIRRORS]; /* the replica receives nothing */
         bool operator_decided;
+        bool skips_database; /* mirror 0 has one, on the node that has served last */
         bool ready[MODEL_NODES], degraded[MODEL_NODES]; /* as last reported to the cluster */
         bool removed[MODEL_NODES][MODEL_MIRRORS];       /* the node's configuration lacks the mirror */
         /* What each node knows about the last run of the group. */

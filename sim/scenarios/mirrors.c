@@ -183,6 +183,28 @@ static void add_mirror_to_stopped_group(struct scenario_context *s)
         add_mirror(s, true);
 }
 
+static void group_stays_with_skipped_database(struct scenario_context *s)
+{
+        struct mirror_model *m = mirror_model_new(s, 2, false);
+
+        m->skips_database = true;
+        mirror_model_run(m, span_s(1));
+        mirror_model_power_off(m, 0, s->seed % 4);
+        expect_server(m, NODE_NONE, RECOVERY_TIME);
+        /* The replica can be ahead of the returning node, which must not wait for it. */
+        mirror_model_power_on(m, 0);
+        expect_server(m, 0, span_s(20));
+        mirror_model_run(m, span_s(5));
+        mirror_model_power_off(m, 0, 0);
+        expect_server(m, NODE_NONE, span_s(10));
+        mirror_model_accept_loss(m, 1);
+        expect_server(m, 1, span_s(5));
+        mirror_model_power_on(m, 0);
+        mirror_model_run(m, RECOVERY_TIME);
+        expect_server(m, 1, SPAN_ZERO);
+        free(m);
+}
+
 static void inject_random_fault(struct mirror_model *m)
 {
         struct world *w = m->s->w;
@@ -281,6 +303,10 @@ const struct scenario scenarios_mirrors[] = {
          "a mirror that is added to a stopped group starts from the files of the node that last ran it",
          {.nodes = 2, .arbiter = &arbiter_witness},
          add_mirror_to_stopped_group},
+        {"mirror-skipped-database",
+         "only an operator moves a group away from a database that its mirror skips",
+         {.nodes = 2, .arbiter = &arbiter_witness},
+         group_stays_with_skipped_database},
         {"mirror-random-weak-arbiter",
          "random power cuts and stalls lose no more than the setting loss, and end by themselves",
          {.nodes = 2, .arbiter = &arbiter_ping},

@@ -1,7 +1,6 @@
 /* Lists the paths that this node has not replicated, each with a reason, for `haven mirror list`.
  *
- * The list is purely informational: no decision about a file may depend on it. There is one list per process,
- * and any thread may use it. The list is emptied when the node changes its role. Paths are relative to the
+ * The list says what the other nodes lack, but no decision about a file may depend on it. There is one list per process, and any thread may use it. The list is emptied when the node changes its role. Paths are relative to the
  * mirrored directory; `name` may also be a whole path if `dir` is "". */
 #pragma once
 

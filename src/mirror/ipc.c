@@ -76,6 +76,7 @@ static bool map_settings(struct json_map message, struct mirror_settings *s)
         valid &= MAP_REQUIRED_TEXT(map, "owners", s->owners);
         JSON_MAP_TEXT(map, "run_dir", s->run_dir);
         JSON_MAP_TEXT(map, "more_addresses", s->more_addresses);
+        JSON_MAP_OPTIONAL_TEXT(map, "managed", s->managed);
         return map_options(json_map_object(map, "options"), &s->options) && valid && s->path[0] == '/';
 }
 
@@ -173,6 +174,9 @@ static void map_status(struct json_map map, struct mirror_status *s, int *replic
         JSON_MAP_INT(map, "base_line", s->fork.base_line);
         JSON_MAP_INT(map, "base_version", s->fork.base_version);
         JSON_MAP_INT(map, "changed_line", s->fork.changed_line);
+        JSON_MAP_OPTIONAL_TEXT(map, "database", s->database.text);
+        JSON_MAP_BOOL(map, "database_is_known", s->database.is_known);
+        JSON_MAP_BOOL(map, "database_on_primary", s->database.on_primary);
         JSON_MAP_BOOL(map, "connected", s->connected);
         JSON_MAP_INT(map, "sent_ms", s->sent_ms);
         JSON_MAP_INT(map, "received_ms", s->received_ms);
@@ -211,6 +215,7 @@ bool mirror_status_decode(const char *text, size_t n, struct mirror_status *ret)
         ret->replica_count = (size_t)replica_count;
         text_sanitize(ret->text);
         text_sanitize(ret->lacks);
+        text_sanitize(ret->database.text);
         text_sanitize(ret->large_files);
         text_sanitize(ret->progress);
         for (size_t i = 0; i < ret->problem_count; i++)

@@ -69,6 +69,9 @@ struct mirror_settings {
         /* On a receiver (a replica outside the cluster), the addresses of the cluster nodes, each followed by
          * a space. One of them is the primary. On a cluster node, "". */
         char owners[MIRROR_NODES_MAX * IP_TEXT_SIZE];
+        /* The directories in the mirrored one that a database resource replicates or a resource mounts. Each is
+         * relative to `path`, and is followed by a newline. */
+        char managed[1024];
         struct mirror_options options;
 };
 
@@ -153,6 +156,13 @@ struct mirror_fork_status {
         uint64_t changed_line;
 };
 
+/* The databases that the mirror skips, and that no other resource provides (mirror rule M45). */
+struct mirror_database_status {
+        char text[160];  /* describes one in this node's directory, or "" */
+        bool is_known;   /* on the primary: an empty `text` means that there is none */
+        bool on_primary; /* on a replica: the primary has reported one */
+};
+
 /* A problem for `haven health` (mirror.h). */
 struct mirror_problem {
         char code[48], cause[256];
@@ -171,6 +181,7 @@ struct mirror_status {
         struct mirror_reboot_check reboot;
         struct mirror_handover_result handover;
         struct mirror_fork_status fork;
+        struct mirror_database_status database;
         bool connected;  /* on a replica: the primary has accepted the connection */
         int64_t sent_ms; /* when this message was sent, in CLOCK_BOOTTIME */
         int64_t idle_ms; /* on the primary: time since the scans last made progress */

@@ -13,6 +13,7 @@
 #include "mirror/net/listener.h"
 #include "mirror/replica/change_hook.h"
 #include "mirror/request/request.h"
+#include "mirror/scan/detect.h"
 #include "mirror/scan/skip.h"
 #include "mirror/snapshot/snapshot.h"
 #include "mirror/trash/deletions.h"
@@ -165,11 +166,29 @@ static void report_replicas(struct mirror_status *s)
         mirror_problem_clear("mirror-receiver-warning");
 }
 
-static void report_omitted_paths(void)
+/* The root is examined here, because it has no entry that a scan could skip. */
+static void report_database(const struct mirror_role_status *is, struct mirror_status *s)
+{
+        struct mirror_database_status *d = &s->database;
+        int root = mirror_main.mirror.tree.root;
+
+        d->is_known = s->role == MIRROR_ROLE_PRIMARY && is->has_scanned;
+        d->on_primary = s->role == MIRROR_ROLE_REPLICA && is->primary_skips_database;
+        if (root != -1 && !scan_is_managed("") && detect_database_directory(root, "."))
+                text_copy(d->text, sizeof(d->text),
+                          "the mirrored directory is itself a database directory, so nothing is replicated");
+        else
+                (void)scan_describe_omissions("", OMISSIONS_DATABASES, d->text, sizeof(d->text));
+        text_sanitize(d->text);
+}
+
+static void report_omitted_paths(const struct mirror_status *s)
 {
         char text[TREE_ERROR_SIZE];
 
-        if (scan_describe_omissions("", OMISSIONS_ALL, text, sizeof(text)) > 0)
+        if (s->database.text[0])
+                mirror_problem_set("mirror-path-skipped", "%s", s->database.text);
+        else if (scan_describe_omissions("", OMISSIONS_ALL, text, sizeof(text)) > 0)
                 mirror_problem_set("mirror-path-skipped", "%s", text);
         else
                 mirror_problem_clear("mirror-path-skipped");
@@ -269,7 +288,8 @@ static void mirror_send_status(void)
         text_copy(s.large_files, sizeof(s.large_files), text_sanitize(is.large_files));
         attributes_update_problem(mirror_main.running_role == MIRROR_GOAL_PRIMARY);
         report_replicas(&s);
-        report_omitted_paths();
+        report_database(&is, &s);
+        report_omitted_paths(&s);
         report_quarantined_files();
         mirror_problems_report(&s);
         lag_server_update(&s, is.last_message_ms, mirror_main.desired.owner[0] || m->node_count > 0);
@@ -417,6 +437,7 @@ static void init_mirror(void)
         if (ip_parse(mirror_main.settings.address, &m->local_ip) < 0)
                 m->local_ip.family = 0;
         m->options = mirror_main.settings.options;
+        scan_set_managed_directories(mirror_main.settings.managed);
         attributes_set_security_mode(m->options.security_attributes);
         m->tree = TREE_CLOSED;
         m->replica_socket = -1;

@@ -144,6 +144,8 @@ void mirror_set_role_status(struct mirror *m, const struct mirror_role_status *i
 {
         pthread_mutex_lock(&m->lock);
         bool changed = strcmp(m->status.error_text, is->error_text) != 0 ||
+                       strcmp(m->status.skipped_text, is->skipped_text) != 0 ||
+                       m->status.primary_skips_database != is->primary_skips_database ||
                        m->status.position.timeline != is->position.timeline;
         m->status = *is;
         m->status.last_message_ms = mirror_now_ms();

@@ -35,6 +35,8 @@ struct mirror_role_status {
         /* when the last message from the primary arrived; set by mirror_set_role_status() */
         int64_t last_message_ms;
         uint64_t files;
+        bool has_scanned; /* the primary has completed a full scan, so the backlog has all skipped paths */
+        bool primary_skips_database;       /* on a replica */
         uint64_t quarantined_count;        /* files quarantined since the process started */
         char error_text[MIRROR_TEXT_SIZE]; /* the current error or obstacle, or "" */
         /* one of the files that the replica cannot get, with the reason, or "" */

@@ -280,6 +280,7 @@ static void start_role_thread(enum mirror_goal goal)
         atomic_store(&mirror_main.recovering, goal == MIRROR_GOAL_PRIMARY);
         if (goal != mirror_main.last_role)
                 backlog_reset();
+        m->status.has_scanned = false;
         mirror_main.running_role = mirror_main.last_role = goal;
         /* The thread needs a large stack. Directory walks are recursive and use up to two path buffers per
          * level, and a path can have ITEM_PATH_SIZE / 2 levels. */

@@ -195,16 +195,17 @@ bool mirror_placement_lacks_final_changes(const struct mirror_facts *f)
 }
 
 /* This node was the last primary as far as it knows. A crash can have lost changes that a replica has, and
- * another node can have been the primary since. */
+ * another node can have been the primary since. A replica without the database could not take over, so the node
+ * does not wait for those changes (M45). */
 static struct mirror_verdict judge_former_primary(struct mirror_memory *m, const struct mirror_facts *f)
 {
         const struct mirror_copy *c = &f->copy;
         int offline = -1, unheard = -1, unreported = -1;
 
         for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++) {
-                bool has_more =
-                        c->unpublished || (f->stopped_node == f->self &&
-                                           compare_positions(f->stopped_position, p->report.position) > 0);
+                bool has_more = c->unpublished || f->skips_database ||
+                                (f->stopped_node == f->self &&
+                                 compare_positions(f->stopped_position, p->report.position) > 0);
                 if (knows_later_timeline(p, c) ||
                     (p->report.position.timeline == c->opened && is_ahead(p, c) && !has_more))
                         return verdict(MIRROR_PEER_IS_NEWER, p->node);
@@ -212,7 +213,7 @@ static struct mirror_verdict judge_former_primary(struct mirror_memory *m, const
                 unheard = p->offline && !is_set(p->heard) ? p->node : unheard;
                 unreported = !p->offline && !has_reported(p) ? p->node : unreported;
         }
-        if (c->damaged && (offline >= 0 || unreported >= 0))
+        if (c->damaged && !f->skips_database && (offline >= 0 || unreported >= 0))
                 return verdict(MIRROR_FILES_LOST, offline >= 0 ? offline : unreported);
         bool awaits = !m->was_primary && unreported >= 0;
         if (!has_lasted(awaits, &m->awaiting_reports_since, f->now, POSITION_REPORT_TIMEOUT) && awaits)
@@ -293,6 +294,8 @@ static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_
                 return verdict(MIRROR_READY, -1);
         if (is_added_to_group(m, f))
                 return judge_added_mirror(f);
+        if (f->skips_database && f->database_node != f->self && f->duty < MIRROR_DUTY_PROMOTED)
+                return verdict(MIRROR_LACKS_DATABASE, f->database_node);
         if (c->content != MIRROR_CONTENT_COPY)
                 return judge_first_primary(m, f);
         if (c->fork_timeline)
@@ -428,7 +431,7 @@ static void decide_source(struct mirror_memory *m, const struct mirror_facts *f,
         bool offers = has_lasted(
                 needed && best && d->source < 0 && m->owner < 0 && f->duty == MIRROR_DUTY_NONE &&
                         f->copy.content == MIRROR_CONTENT_COPY && !f->copy.fork_timeline && !f->copy.chosen &&
-                        d->verdict.obstacle == MIRROR_READY && !d->verdict.alone,
+                        !f->skips_database && d->verdict.obstacle == MIRROR_READY && !d->verdict.alone,
                 &m->needed_since, f->now, SOURCE_DELAY);
         if (offers && !m->is_source)
                 m->opened_before_source = f->copy.opened;

@@ -104,6 +104,9 @@ struct mirror_facts {
         struct mirror_copy copy;
         struct mirror_last_use last_use;
         bool notes_pending; /* the reports of an online peer are still on their way */
+        /* The mirror has skipped a database, which only `database_node` has (M45). */
+        bool skips_database;
+        int database_node;
         /* A primary that stopped before its last changes were replicated, and its final position (M21). */
         int stopped_node;
         struct mirror_position stopped_position;
@@ -139,6 +142,7 @@ enum mirror_obstacle {
         MIRROR_FIRST_REPORT_MISSING,   /* before the first start, `node` has not said whether it has files */
         MIRROR_FIRST_COPY_MISSING,     /* this node has no copy, and `node` has files */
         MIRROR_FILES_IN_USE_ELSEWHERE, /* the mirror is new, and the group last ran on `node` */
+        MIRROR_LACKS_DATABASE,         /* of `node` */
         MIRROR_STOPPED_NODE_IS_AHEAD,
         MIRROR_PEER_IS_NEWER,
         MIRROR_FILES_LOST,    /* in a crash; `node` might have them */

@@ -251,11 +251,13 @@ void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t
         writer_put_u32(to, t->unpublished_ms);
         encode_name(to, t->unpublished_reason);
         encode_name(to, t->skipped_mount);
-        if (t->abridged || t->incomplete)
+        if (t->abridged || t->incomplete || t->skips_database)
                 writer_put_u8(to, t->abridged);
         if (t->abridged)
                 writer_put_u64(to, t->digest);
-        if (t->incomplete)
+        if (t->incomplete || t->skips_database)
+                writer_put_u8(to, t->incomplete);
+        if (t->skips_database)
                 writer_put_u8(to, true);
         channel_end_message(w);
 }
@@ -275,6 +277,7 @@ void proto_decode_changes_end(struct reader *r, struct proto_changes_end *ret)
         ret->abridged = reader_remaining(r) && reader_get_u8(r) != 0;
         ret->digest = ret->abridged ? reader_get_u64(r) : 0;
         ret->incomplete = reader_remaining(r) && reader_get_u8(r) != 0;
+        ret->skips_database = reader_remaining(r) && reader_get_u8(r) != 0;
         r->failed |= ret->version > INT64_MAX || ret->resolved_version > INT64_MAX;
 }
 

@@ -129,11 +129,12 @@ struct proto_changes_end {
         uint32_t unpublished_ms;
         /* why the primary has not announced its oldest change yet; may be "" */
         char unpublished_reason[PROTO_REASON_SIZE];
-        /* describes a mount point whose files the primary does not send (mirror rule M21); may be "" */
+        /* describes a mount point or database whose files the primary does not send (mirror rule M21); may be "" */
         char skipped_mount[PROTO_REASON_SIZE];
         bool abridged;   /* the full listing has only the changes after `resume_from` */
         uint64_t digest; /* from manifest_compute_digest(); sent only if `abridged` is set */
         bool incomplete; /* until a full scan ends, changes are published in any order (mirror rule M15) */
+        bool skips_database; /* mirror rule M45 */
 };
 struct proto_file_request {
         char dir[ITEM_PATH_SIZE], name[ITEM_NAME_SIZE];

@@ -525,7 +525,10 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         pthread_mutex_unlock(&s->lock);
         if (!open)
                 return -ESHUTDOWN;
-        (void)scan_describe_omissions("", OMISSIONS_MOUNTS, changes_end.skipped_mount,
+        changes_end.skips_database =
+                scan_describe_omissions("", OMISSIONS_DATABASES, changes_end.skipped_mount,
+                                        sizeof(changes_end.skipped_mount)) > 0;
+        (void)scan_describe_omissions("", OMISSIONS_FOR_SWITCHOVER, changes_end.skipped_mount,
                                       sizeof(changes_end.skipped_mount));
         manifest_begin(c->manifest);
         changes_end.version = manifest_get_number(c->manifest, "version");

@@ -105,6 +105,7 @@ static void update_status(struct mirror_primary *l)
         struct mirror_role_status is = {
                 .position = {.timeline = l->scan.timeline, .version = l->scan.version},
                 .files = l->scan.files,
+                .has_scanned = l->has_scanned,
                 .quarantined_count = l->quarantined_count};
 
         if (l->scan.errors > 0 && !l->serving)
@@ -339,6 +340,7 @@ bool primary_scan_full(struct mirror_primary *l)
         /* `next_full_scan_ms` is 0 if file events or the results of a scan were lost in the meantime. */
         bool whole = scanned && l->next_full_scan_ms != 0;
         l->in_full_scan = l->scan.after_restart = false;
+        l->has_scanned |= scanned && l->scan.errors == 0;
         if (whole && !l->scan.lost_before_promotion)
                 l->scan.promoted_ns = 0;
         text_copy(l->read_error, sizeof(l->read_error), l->scan.errors > 0 ? l->scan.error_text : "");

@@ -59,6 +59,7 @@ static void update_status(struct mirror_replica *f)
                                         .caught_up_ms = f->caught_up_ms,
                                         .received_ms = f->received_ms,
                                         .files = f->scan.files,
+                                        .primary_skips_database = f->primary_skips_database,
                                         .quarantined_count = c->quarantined_count};
         bool notify = is.caught_up_ms - f->mirror->status.caught_up_ms > LAG_DROP_NOTIFY_MS;
 
@@ -330,7 +331,8 @@ static void update_lag_after_reply(struct mirror_replica *f, const struct proto_
         add_lag_target(&f->caught_up_targets, reply->version, now - reply->unpublished_ms);
         if (!skips_mount)
                 add_lag_target(&f->received_targets, reply->version, now);
-        if (skips_mount && !reply->unpublished_reason[0])
+        f->primary_skips_database = reply->skips_database;
+        if (skips_mount && !reply->skips_database && !reply->unpublished_reason[0])
                 text_format(f->unpublished_reason, sizeof(f->unpublished_reason),
                             "on the primary, %s; unmount it or exclude the path", reply->skipped_mount);
         else

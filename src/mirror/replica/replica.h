@@ -58,6 +58,7 @@ struct mirror_replica {
         uint64_t durable_passed_version;
         /* why the primary has not announced its latest changes; may be "" */
         char unpublished_reason[PROTO_REASON_SIZE];
+        bool primary_skips_database; /* according to its last reply */
         struct lag_targets caught_up_targets, received_targets;
         struct copy_progress progress;
         uint64_t slice_end; /* the offset at which the last slice ended */

@@ -20,18 +20,52 @@
 
 static const char long_path_reason[] = "has a path of more than 4095 bytes and is not replicated";
 static const char special_file_reason[] = "is a socket, FIFO or device and is not replicated";
+static const char managed_database_reason[] =
+        "is a database directory that is left to another resource, or is excluded";
+
+static const char *managed_directories = "";
+
+void scan_set_managed_directories(const char *list)
+{
+        managed_directories = list;
+}
+
+bool scan_is_managed(const char *path)
+{
+        char managed[ITEM_PATH_SIZE];
+
+        for (const char *at = managed_directories, *end; (end = strchr(at, '\n')); at = end + 1) {
+                text_format(managed, sizeof(managed), "%.*s", (int)(end - at), at);
+                if (request_path_is_below(path, managed) || (path[0] && request_path_is_below(managed, path)))
+                        return true;
+        }
+        return false;
+}
+
+/* Returns true if the failover of a database in this directory is not the mirror's concern (mirror rule M45). */
+static bool is_provided_otherwise(const struct scan *l, const struct scan_target *t)
+{
+        char path[ITEM_PATH_SIZE];
+
+        return item_path_join(t->dir, t->name, path) &&
+               (scan_is_managed(path) || exclude_matches(l->exclude, path, PATTERN_ANY_NAME, false));
+}
 
 const char *scan_skip_reason(const struct scan *l, const struct scan_target *t)
 {
         if (strlen(t->dir) + strlen(t->name) + 2 > ITEM_PATH_SIZE)
                 return long_path_reason;
         if (inner_mounts_contain(l, t->dir, t->name, S_ISDIR(t->st.st_mode)))
-                return MOUNT_POINT_MESSAGE;
+                return !is_provided_otherwise(l, t) && detect_mounted_database(t->dir_fd, t->name)
+                               ? MOUNTED_DATABASE_MESSAGE
+                               : MOUNT_POINT_MESSAGE;
         if (S_ISREG(t->st.st_mode) || S_ISLNK(t->st.st_mode))
                 return NULL;
         if (!S_ISDIR(t->st.st_mode))
                 return special_file_reason;
-        return detect_database_directory(t->dir_fd, t->name) ? DATABASE_DIRECTORY_MESSAGE : NULL;
+        if (!detect_database_directory(t->dir_fd, t->name))
+                return NULL;
+        return is_provided_otherwise(l, t) ? managed_database_reason : DATABASE_DIRECTORY_MESSAGE;
 }
 
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why)
@@ -41,7 +75,8 @@ void scan_report_skipped(struct scan *l, const char *dir, const char *name, cons
         if (why != special_file_reason || !l->skipped_text[0])
                 text_format(l->skipped_text, sizeof(l->skipped_text), "%.*s%s%s%s %s", PATH_DISPLAY_MAX, dir,
                             strlen(dir) > PATH_DISPLAY_MAX ? "..." : "", dir[0] ? "/" : "", name, why);
-        bool omits_data = why != special_file_reason && strcmp(why, IMAGE_IN_USE_MESSAGE) != 0;
+        bool omits_data = why != special_file_reason && why != managed_database_reason &&
+                          strcmp(why, IMAGE_IN_USE_MESSAGE) != 0;
         backlog_set(BACKLOG_SCAN, dir, name, omits_data ? BACKLOG_OMITTED : BACKLOG_SKIPPED, "%s", why);
 }
 
@@ -52,15 +87,26 @@ struct omission_search {
         size_t size, count;
 };
 
+static bool passes_filter(enum omission_filter filter, const char *reason)
+{
+        bool database = TEXT_IS_ONE_OF(reason, DATABASE_DIRECTORY_MESSAGE, MOUNTED_DATABASE_MESSAGE);
+
+        switch (filter) {
+        case OMISSIONS_FOR_COMMANDS: return strcmp(reason, long_path_reason) != 0;
+        case OMISSIONS_FOR_SWITCHOVER: return database || strcmp(reason, MOUNT_POINT_MESSAGE) == 0;
+        case OMISSIONS_DATABASES: return database;
+        case OMISSIONS_ALL: break;
+        }
+        return true;
+}
+
 static bool count_omission(void *user, const struct backlog_entry *e)
 {
         struct omission_search *s = user;
         size_t n = strlen(e->path);
         char path[TREE_ERROR_SIZE];
 
-        if (e->state != BACKLOG_OMITTED ||
-            (s->filter == OMISSIONS_MOUNTS && strcmp(e->reason, MOUNT_POINT_MESSAGE) != 0) ||
-            (s->filter == OMISSIONS_FOR_COMMANDS && strcmp(e->reason, long_path_reason) == 0) ||
+        if (e->state != BACKLOG_OMITTED || !passes_filter(s->filter, e->reason) ||
             !(request_path_is_below(e->path, s->top) || request_path_is_below(s->top, e->path)))
                 return true;
         /* Keep the first description in alphabetical order, so that the text is stable. */

@@ -3,6 +3,12 @@
 
 #include "mirror/scan/scan.h"
 
+/* Sets the directories whose data another resource provides on every node (struct mirror_settings). The list must
+ * remain valid. Call this function before the first scan. */
+void scan_set_managed_directories(const char *list);
+/* Returns true if `path`, which is relative to the mirrored directory, is at or below one of those directories, or
+ * is a subdirectory above one. */
+bool scan_is_managed(const char *path);
 /* Returns the reason why the entry is not replicated, or NULL if it is replicated. */
 const char *scan_skip_reason(const struct scan *l, const struct scan_target *t);
 /* Returns true if the entry is a mount point that the setting `exclude` does not cover. */
@@ -14,7 +20,8 @@ enum omission_filter {
         OMISSIONS_ALL,
         /* all but overlong paths, with which any user could make the operator's commands fail */
         OMISSIONS_FOR_COMMANDS,
-        OMISSIONS_MOUNTS
+        OMISSIONS_FOR_SWITCHOVER, /* mount points and databases */
+        OMISSIONS_DATABASES
 };
 /* Counts the skipped paths that hold data and are at, above or below `top`. Describes one of them in `text`,
  * which is "" if there is none. Any thread may call this function. */

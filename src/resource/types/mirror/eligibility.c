@@ -160,6 +160,8 @@ void mirror_decide(struct mirror_resource *m)
         if (m->has_status)
                 f.copy = describe_copy(&m->status);
         f.stopped_node = mirror_read_stop_position(m, &f.stopped_position);
+        f.database_node = mirror_find_database(m, NULL);
+        f.skips_database = f.database_node >= 0;
         collect_peers(m, &f);
         m->decision = mirror_placement_decide(&m->placement, &f);
         m->lacks_final_changes = mirror_placement_lacks_final_changes(&f) && f.stopped_node != m->owner;
@@ -199,6 +201,20 @@ static void explain_lag(const struct mirror_resource *m, bool known, char *why, 
                 text_format(why + n, size - n, "; %s", m->status.lacks);
 }
 
+static void explain_database(const struct mirror_resource *m, const char *node, char *why, size_t size)
+{
+        const char *text;
+
+        (void)mirror_find_database(m, &text);
+        if (mirror_has_remote_primary(m))
+                text_format(why, size, "only %s has the database: %s", node, text);
+        else
+                text_format(
+                        why, size,
+                        "only %s has the database, which a mirror does not replicate; run the group on that node, or run 'haven files --accept-loss %s' to continue without the database",
+                        node, m->r.config.name);
+}
+
 void mirror_explain_obstacle(const struct mirror_resource *m, char *why, size_t size)
 {
         const struct mirror_verdict *v = &m->decision.verdict;
@@ -228,6 +244,7 @@ void mirror_explain_obstacle(const struct mirror_resource *m, char *why, size_t 
                                 "the group last ran on %s, whose files have not been replicated yet; run the group on that node, " ACCEPT_LOSS_HINT,
                                 node, path);
                 break;
+        case MIRROR_LACKS_DATABASE: explain_database(m, node, why, size); break;
         case MIRROR_STOPPED_NODE_IS_AHEAD:
                 text_format(
                         why, size,
@@ -316,7 +333,8 @@ static bool may_become_primary(const struct mirror_resource *m, char *why, size_
         if (m->status.chosen && m->status.mark != MIRROR_TREE_DIRECTORY_REPLACED &&
             m->status.mark != MIRROR_TREE_UNKNOWN)
                 return true;
-        if (m->status.mark == MIRROR_TREE_EMPTY || m->status.mark == MIRROR_TREE_PREEXISTING_FILES) {
+        if (m->status.mark == MIRROR_TREE_EMPTY || m->status.mark == MIRROR_TREE_PREEXISTING_FILES ||
+            m->decision.verdict.obstacle == MIRROR_LACKS_DATABASE) {
                 mirror_explain_obstacle(m, why, size);
                 return !why[0];
         }
@@ -341,6 +359,7 @@ void mirror_update_eligibility(struct mirror_resource *m)
 {
         char why[RESOURCE_TEXT_SIZE / 2] = "";
 
+        mirror_publish_database(m);
         mirror_decide(m);
         publish_report(m);
         mirror_check_catch_up_progress(m);

@@ -45,7 +45,6 @@ static const struct problem_type *const helper_problem_types[] = {
         &problem_mirror_manifest_damaged,
         &problem_mirror_file_busy,
         &problem_mirror_sync_failed,
-        &problem_mirror_path_skipped,
         &problem_mirror_receiver_stalled,
         &problem_mirror_mass_deletion,
         &problem_mirror_on_change_failed,
@@ -75,6 +74,12 @@ static void raise_helper_problems(const struct mirror_resource *m, const struct 
                                               s->problem[i].cause),
                                 "list them with 'haven mirror quarantined'; bring them back with 'haven mirror restore --quarantined %s', or delete them with 'haven mirror discard %s'",
                                 path, path);
+                if (strcmp(s->problem[i].code, problem_mirror_path_skipped.code) == 0) {
+                        struct problem *p =
+                                problem_raise(to, &problem_mirror_path_skipped, "%s", s->problem[i].cause);
+                        if (s->database.text[0])
+                                problem_set_remedy(p, MIRROR_DATABASE_REMEDY);
+                }
                 for (size_t k = 0; k < ARRAY_SIZE(helper_problem_types); k++)
                         if (strcmp(s->problem[i].code, helper_problem_types[k]->code) == 0)
                                 problem_raise(to, helper_problem_types[k], "%s", s->problem[i].cause);
@@ -111,6 +116,21 @@ static void raise_divergence(const struct mirror_resource *m, const struct probl
                         self, path, path);
 }
 
+static void raise_missing_database(const struct mirror_resource *m, const struct problem_sink *to)
+{
+        const struct config_node *node = m->r.context->setup.config->node;
+        struct problem *p = problem_raise(to, &problem_mirror_replica_ineligible, "%s", m->ineligible_reason);
+
+        if (mirror_has_remote_primary(m))
+                problem_set_remedy(p, MIRROR_DATABASE_REMEDY);
+        else
+                problem_set_remedy(
+                        p,
+                        "run the group on %s; if that node is lost, run 'haven files --accept-loss %s' on %s, and restore the database from a backup",
+                        node[m->decision.verdict.node].name, m->r.config.name,
+                        node[m->r.context->setup.self].name);
+}
+
 /* Raises the problems of a replica. A replica that is ineligible for a failover is always reported. A replica
  * whose lag is still within the setting `loss` is reported only if replication has stalled, because a file
  * cannot be fetched or the connection is down. Lag that is merely due to the amount of data is not a
@@ -121,6 +141,8 @@ static void raise_replica_problems(const struct mirror_resource *m, const struct
 
         if (s->fork.timeline)
                 raise_divergence(m, to);
+        else if (m->decision.verdict.obstacle == MIRROR_LACKS_DATABASE)
+                raise_missing_database(m, to);
         else if (m->ineligible_reason[0] && !mirror_has_remote_primary(m))
                 problem_set_remedy(
                         problem_raise(to, &problem_mirror_replica_ineligible, "%s", m->ineligible_reason),
@@ -466,6 +488,7 @@ static void build_helper_settings(const struct mirror_resource *m, struct mirror
         if (ip)
                 ip_format(ip, s->address);
         list_more_addresses(setup, s);
+        mirror_list_managed_directories(m, s);
         for (char **name = m->r.config.mirror.receivers; name && *name; name++)
                 n += text_format(s->receivers + n, sizeof(s->receivers) - n, "%s ", *name);
         mirror_derive_node_key(setup->data_secret, secret);

@@ -3,6 +3,7 @@
  *   resource/types/mirror/mirror.c             runs haven-mirror and exchanges messages with it
  *   resource/types/mirror/eligibility.c         applies cluster/replication/mirror_placement.h
  *   resource/types/mirror/last_use.c           records where each group last ran
+ *   resource/types/mirror/skipped_database.c   keeps the group with a database that is not replicated
  *   resource/types/mirror/switchover.c  makes sure that a switchover loses no files */
 #pragma once
 
@@ -99,6 +100,17 @@ void mirror_explain_obstacle(const struct mirror_resource *m, char *why, size_t 
 /* Determines whether this node may become the mirror's primary, and reports a change to the group. Also
  * publishes this node's replication position to the other nodes. */
 void mirror_update_eligibility(struct mirror_resource *m);
+
+/* Defined in resource/types/mirror/skipped_database.c. */
+#define MIRROR_DATABASE_REMEDY                                                                               \
+        "move the database out of the mirror, and replicate it with a postgresql, mariadb or mysql resource, or keep it on DRBD or a shared disk; see haven-databases(5)"
+/* Fills `s->managed`. */
+void mirror_list_managed_directories(const struct mirror_resource *m, struct mirror_settings *s);
+/* On the primary, tells the other nodes whether the mirror skips a database. */
+void mirror_publish_database(const struct mirror_resource *m);
+/* Returns the node that has a skipped database, or -1. `ret_text`, which may be NULL, receives a description that
+ * is valid until the next access to a note. */
+int mirror_find_database(const struct mirror_resource *m, const char **ret_text);
 
 /* Defined in resource/types/mirror/switchover.c. */
 bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch);

@@ -286,6 +286,21 @@ static void texts_about_missing_files_are_optional(void **state)
         }
 }
 
+static void the_flag_for_a_skipped_database_is_optional(void **state)
+{
+        struct proto_changes_end end = {
+                .version = 5, .resolved_version = 4, .skipped_mount = "x", .skips_database = true};
+
+        proto_send_changes_end(sender, &end);
+        send_sample(OLD_CHANGES_END "0001780001");
+        for (int old = 0; old < 2; old++) {
+                struct reader r =
+                        expect_sample(old ? OLD_CHANGES_END "0001780001" : OLD_CHANGES_END "000178000001");
+                proto_decode_changes_end(&r, &end);
+                assert_true(!r.failed && end.skips_database == !old && end.incomplete == old);
+        }
+}
+
 static void the_warning_of_a_replica_is_optional(void **state)
 {
         struct proto_changes_request ask = {
@@ -581,6 +596,7 @@ int main(int argc, char **argv)
                 cmocka_unit_test(the_fork_check_keeps_its_bit),
                 cmocka_unit_test(entries_keep_their_format),
                 cmocka_unit_test(texts_about_missing_files_are_optional),
+                cmocka_unit_test(the_flag_for_a_skipped_database_is_optional),
                 cmocka_unit_test(the_warning_of_a_replica_is_optional),
                 TEST(recorded_owners_precede_a_deleted_file),
                 TEST(deleted_files_keep_their_format),
