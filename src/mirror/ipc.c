@@ -6,6 +6,7 @@
 
 static const char *const goal_names[MIRROR_GOAL_COUNT] = {"rest", "follow", "lead"};
 static const char *const role_names[MIRROR_ROLE_COUNT] = {"idle", "follows", "leads", "failed"};
+static const char *const services_names[MIRROR_SERVICES_COUNT] = {"running", "changing", "stopped", "failed"};
 static const char *const tree_state_names[MIRROR_TREE_STATE_COUNT] = {"unknown", "empty", "found", "copy",
                                                                       "lost"};
 
@@ -113,6 +114,9 @@ static bool map_desired_state(struct json_map map, struct mirror_desired_state *
         JSON_MAP_BOOL(map, "keep_fork", w->keep_fork);
         JSON_MAP_INT(map, "timeline_floor", w->timeline_floor);
         JSON_MAP_BOOL(map, "alone", w->alone);
+        JSON_MAP_INT(map, "pause", w->pause.request);
+        JSON_MAP_ENUM(map, "services", w->pause.services, services_names);
+        JSON_MAP_OPTIONAL_TEXT(map, "pause_error", w->pause.why);
         return valid;
 }
 
@@ -177,6 +181,7 @@ static void map_status(struct json_map map, struct mirror_status *s, int *replic
         JSON_MAP_OPTIONAL_TEXT(map, "database", s->database.text);
         JSON_MAP_BOOL(map, "database_is_known", s->database.is_known);
         JSON_MAP_BOOL(map, "database_on_primary", s->database.on_primary);
+        JSON_MAP_INT(map, "pause", s->pause);
         JSON_MAP_BOOL(map, "connected", s->connected);
         JSON_MAP_INT(map, "sent_ms", s->sent_ms);
         JSON_MAP_INT(map, "received_ms", s->received_ms);

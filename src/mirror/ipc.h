@@ -78,6 +78,21 @@ struct mirror_settings {
 /* The desired role: none, replica or primary. */
 enum mirror_goal { MIRROR_GOAL_IDLE, MIRROR_GOAL_REPLICA, MIRROR_GOAL_PRIMARY, MIRROR_GOAL_COUNT };
 
+enum mirror_services {
+        MIRROR_SERVICES_RUNNING,
+        MIRROR_SERVICES_CHANGING,
+        MIRROR_SERVICES_STOPPED,
+        MIRROR_SERVICES_FAILED, /* They cannot be stopped, or have not started again. */
+        MIRROR_SERVICES_COUNT
+};
+
+/* haven-core's answer to mirror_status.pause (mirror rule M46). */
+struct mirror_pause_reply {
+        uint64_t request;
+        enum mirror_services services;
+        char why[128]; /* for MIRROR_SERVICES_FAILED */
+};
+
 struct mirror_desired_state {
         enum mirror_goal goal;
         char epoch[24];           /* the primary's epoch */
@@ -100,6 +115,7 @@ struct mirror_desired_state {
         char others[MIRROR_NODE_LIST_SIZE];
         /* addresses of the nodes in `others`, each followed by a space */
         char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE];
+        struct mirror_pause_reply pause;
         uint64_t order; /* sequence number of this message; always increases */
 };
 
@@ -182,6 +198,8 @@ struct mirror_status {
         struct mirror_handover_result handover;
         struct mirror_fork_status fork;
         struct mirror_database_status database;
+        /* Counts the beginnings and ends of pauses. While it is odd, a restore needs the services stopped. */
+        uint64_t pause;
         bool connected;  /* on a replica: the primary has accepted the connection */
         int64_t sent_ms; /* when this message was sent, in CLOCK_BOOTTIME */
         int64_t idle_ms; /* on the primary: time since the scans last made progress */

@@ -17,6 +17,7 @@
 #include "mirror/scan/skip.h"
 #include "mirror/snapshot/snapshot.h"
 #include "mirror/trash/deletions.h"
+#include "mirror/trash/pause.h"
 #include "mirror/trash/trash.h"
 #include "monitor/check/types/mirror_lag.h"
 
@@ -266,6 +267,7 @@ static void mirror_send_status(void)
         if (mirror_main.running_role != MIRROR_GOAL_PRIMARY)
                 s.handover = m->handover;
         s.connected = atomic_load(&m->connected);
+        s.pause = pause_get_request();
         s.sent_ms = mirror_now_ms();
         s.idle_ms = age_ms(atomic_load(&m->scanned_ms));
         if (s.line && mirror_main.tree_state != MIRROR_TREE_DIRECTORY_REPLACED &&

@@ -26,7 +26,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'scan/busy_files.c', 'scan/content.c', 'scan/file_events.c',
     'scan/name_history.c', 'scan/path_set.c', 'scan/scan.c', 'scan/skip.c',
     'snapshot/copy.c', 'snapshot/scan.c', 'snapshot/snapshot.c', 'snapshot/sqlitedb.c', 'trash/deletions.c',
-    'trash/store.c', 'trash/requests.c',
+    'trash/pause.c', 'trash/store.c', 'trash/requests.c',
     'trash/trash.c', '../monitor/check/types/mirror_lag.c',
     'apply/patch.c', 'snapshot/commits.c', 'snapshot/pages.c',
     dependencies: [base, child_blocking, libcrypto, mirror_ipc, sodium, sqlite, xxhash, zstd], include_directories: inc)

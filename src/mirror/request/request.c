@@ -194,6 +194,7 @@ static const struct {
         {"deleted", trash_handle_list_request},     {"fetch-deleted", trash_handle_fetch_request},
         {"restore", trash_handle_restore_request},  {"restore-quarantined", trash_handle_restore_request},
         {"quarantined", trash_handle_list_request}, {"discard", trash_handle_discard_request},
+        {"replace", trash_handle_restore_request},
 };
 
 request_operation_fn *request_find_operation(const char *name)

@@ -9,6 +9,7 @@
 #include "mirror/apply/apply.h"
 #include "mirror/fs/sparse.h"
 #include "mirror/primary/requests.h"
+#include "mirror/trash/pause.h"
 #include "mirror/trash/trash.h"
 
 #include <errno.h>
@@ -264,7 +265,8 @@ void trash_handle_discard_request(struct mirror_request *r)
  * files it keeps, chooses one version of each path, and fetches the paths that are missing from its tree.
  *
  * The reply has a row for each such path, with "path", "node", "state" (restored, exists, skipped or failed)
- * and, if the administrator has to act, "reason". */
+ * and, if the administrator has to act, "reason". "replaced" is the mtime of a file that has been quarantined in
+ * exchange. A last row with the state "restarted" says that the services were stopped meanwhile. */
 
 /* --- Creating entries ---
  *
@@ -333,6 +335,7 @@ static int receive_content(struct channel *call, int fd, int error)
 
                 error = error ? error : io_pwrite_all(fd, reader_get_bytes(&message, n), n, offset);
                 tag = 0;
+                pause_record_progress();
         }
         return tag != TRASH_MSG_DONE ? -ENOTCONN : error ? error : -(int)reader_get_u32(&message);
 }
@@ -413,7 +416,8 @@ struct restore_candidate {
         int64_t deleted_ns, mtime, inode, size;
         /* an earlier candidate that is a hard link to the same file, or NULL */
         const struct restore_candidate *link;
-        bool restored, failed;
+        bool restored, failed, replaces;
+        int64_t replaced_mtime; /* seconds since 1970 */
         struct restored_file file;
 };
 
@@ -421,7 +425,7 @@ struct restore_job {
         struct mirror_request *request;
         const json_t *nodes;
         struct mirror_tree tree;
-        bool only_quarantined, force;
+        bool only_quarantined, force, paused;
         json_t *dropped; /* the rows for the files that a node has not kept, each with the index "node" */
         struct restore_candidate *candidate;
         size_t count, capacity, restored;
@@ -599,14 +603,20 @@ static void find_hard_links(struct restore_job *s)
         }
 }
 
-static void send_result_row(struct restore_job *s, size_t node, const char *path, const char *state,
-                            const char *reason)
+static json_t *build_result_row(const struct restore_job *s, size_t node, const char *path, const char *state,
+                                const char *reason)
 {
         json_t *row = json_pack("{s:s, s:s}", "node", get_node_field(s, node, "name"), "state", state);
 
         if (reason)
                 request_set_file_name(row, "reason", reason);
-        request_send_reply_row(s->request, request_set_file_name(row, "path", path));
+        return request_set_file_name(row, "path", path);
+}
+
+static void send_result_row(struct restore_job *s, size_t node, const char *path, const char *state,
+                            const char *reason)
+{
+        request_send_reply_row(s->request, build_result_row(s, node, path, state, reason));
 }
 
 static const char *describe_error(int error)
@@ -634,16 +644,19 @@ static void report_result(struct restore_job *s, struct restore_candidate *c, in
                         s->request,
                         s->force
                                 ? "some quarantined files were not restored, because they are empty or a directory is in the way; 'haven mirror discard' deletes them"
-                                : "some quarantined files were not restored, because files of the same name exist; add --quarantined --force to replace those, or run 'haven mirror discard'");
+                                : "some quarantined files were not restored, because files of the same name exist; add --quarantined --force to replace those, including any writes since a failover, or run 'haven mirror discard'");
         c->failed = error && error != -EEXIST;
         s->restored += !error;
-        send_result_row(s, c->node, c->path,
-                        c->restored ? "restored"
-                        : c->failed ? "failed"
-                                    : "exists",
-                        !c->failed ? NULL
-                        : why[0]   ? why
-                                   : describe_error(error));
+        json_t *row = build_result_row(s, c->node, c->path,
+                                       c->restored ? "restored"
+                                       : c->failed ? "failed"
+                                                   : "exists",
+                                       !c->failed ? NULL
+                                       : why[0]   ? why
+                                                  : describe_error(error));
+        if (c->restored && c->replaces)
+                json_object_set_new(row, "replaced", json_integer(c->replaced_mtime));
+        request_send_reply_row(s->request, row);
 }
 
 /* Creates the missing parent directories of `c` whose owner and mode no node has recorded. A directory whose
@@ -716,7 +729,7 @@ static bool may_continue_restore(struct restore_job *s)
         if (now.role != MIRROR_GOAL_PRIMARY || now.desired.goal != MIRROR_GOAL_PRIMARY ||
             !tree_is_available(&s->tree))
                 return request_fail(s->request, "the primary has stopped; run the command again");
-        return !request_is_cancelled(s->request);
+        return !request_is_cancelled(s->request) && (!s->paused || pause_is_in_effect(s->request));
 }
 
 static bool is_skipped(const struct restore_job *s, const struct restore_candidate *c)
@@ -726,14 +739,16 @@ static bool is_skipped(const struct restore_job *s, const struct restore_candida
 
 /* Returns true if the path of `c` has a file or link that the restored file is to replace. An empty file
  * replaces no content, because it is usually what a power failure has left of that content. */
-static bool should_replace(const struct restore_job *s, const struct restore_candidate *c)
+static bool should_replace(const struct restore_job *s, struct restore_candidate *c)
 {
         auto_close int fd =
                 s->force && !c->directory ? tree_open_path(&s->tree, c->path, O_PATH | O_NOFOLLOW) : -1;
         struct stat st;
 
-        return fd >= 0 && fstat(fd, &st) == 0 &&
-               (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (c->size != 0 || st.st_size == 0)));
+        c->replaces = fd >= 0 && fstat(fd, &st) == 0 &&
+                      (S_ISLNK(st.st_mode) || (S_ISREG(st.st_mode) && (c->size != 0 || st.st_size == 0)));
+        c->replaced_mtime = c->replaces ? st.st_mtime : 0;
+        return c->replaces;
 }
 
 static int receive_candidate(struct restore_job *s, struct restore_candidate *c, struct channel *call,
@@ -786,6 +801,17 @@ static size_t fetch_and_restore_batch(struct restore_job *s, size_t first)
         channel_close(call);
         id_map_clear(&owners);
         return end;
+}
+
+/* A service can hold a quarantined file's successor in memory, and write it when it stops, even if no file of that
+ * name exists yet. A deleted file is an addition unless the operator asks to replace files. */
+static bool needs_pause(struct restore_job *s)
+{
+        for (struct restore_candidate *c = s->candidate; c < s->candidate + s->count; c++)
+                if ((c->quarantined || s->force) && !c->directory && !is_skipped(s, c) &&
+                    (!restore_path_exists(&s->tree, c->path) || should_replace(s, c)))
+                        return true;
+        return false;
 }
 
 static void restore_all(struct restore_job *s)
@@ -845,8 +871,9 @@ void trash_handle_restore_request(struct mirror_request *r)
         struct restore_job s = {.request = r, .nodes = json_object_get(r->arguments, "nodes")};
         bool any = false;
 
-        s.only_quarantined = strcmp(json_get_string(r->arguments, "operation"), "restore-quarantined") == 0;
-        s.force = s.only_quarantined && json_get_bool(r->arguments, "force");
+        s.only_quarantined = strcmp(json_get_string(r->arguments, "operation"), "restore-quarantined") == 0 ||
+                             json_get_bool(r->arguments, "quarantined");
+        s.force = json_get_bool(r->arguments, "force");
         if (r->node.role != MIRROR_GOAL_PRIMARY) {
                 request_fail(r, "no node is the primary; see 'haven status'");
                 return;
@@ -864,8 +891,12 @@ void trash_handle_restore_request(struct mirror_request *r)
         for (size_t i = 0; i < s.count; i++)
                 any |= request_path_is_below(s.candidate[i].path, r->path);
         report_dropped_files(&s);
+        if (any && needs_pause(&s))
+                any = s.paused = pause_begin(r);
         if (any)
                 restore_all(&s);
+        if (s.paused)
+                pause_end(r);
         if (s.restored > 0)
                 log_info("%s: restored %zu files and directories", r->settings->path, s.restored);
         /* A quarantined file is the only copy until its restored name is on disk. */
@@ -874,6 +905,8 @@ void trash_handle_restore_request(struct mirror_request *r)
                 request_fail(r, "cannot flush the restored files to disk: %s", strerror(-error));
         for (size_t node = 0; !error && node < json_array_size(s.nodes); node++)
                 release_from_quarantine(&s, node);
+        if (s.paused && pause_await_services(r))
+                request_send_reply_row(r, json_pack("{s:s}", "state", "restarted"));
         json_decref(s.dropped);
         for (size_t i = 0; i < s.count; i++)
                 free(s.candidate[i].id);

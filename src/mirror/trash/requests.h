@@ -32,8 +32,8 @@ void trash_handle_fetch_request(struct mirror_request *r);
 void trash_handle_discard_request(struct mirror_request *r);
 /* Handles the request `restore` on the primary, which restores the deleted and quarantined entries
  * below the path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name"
- * and "address". `restore-quarantined` leaves out the deleted files; with "force", it replaces existing
- * files. */
+ * and "address". `restore-quarantined`, or the argument "quarantined", leaves out the deleted files. "force"
+ * replaces existing files. Clients send it as `replace`, which the releases that would not stop the services refuse. */
 void trash_handle_restore_request(struct mirror_request *r);
 
 /* --- Restored entries ---

@@ -4,7 +4,7 @@ resource_lib = static_library(
   'resource.c', 'exec/action.c', 'exec/cgroup.c', 'exec/executable_check.c', 'exec/program.c',
   'group/dispatch.c', 'group/freeze.c', 'group/group.c', 'group/live_migration.c', 'group/maintenance.c',
   'group/reload.c', 'group/resource_events.c', 'group/stray_resources.c',
-  'group/hang.c', 'group/independent.c', 'group/storage.c', 'hang/diagnosis.c', 'hang/sockets.c',
+  'group/hang.c', 'group/independent.c', 'group/pause.c', 'group/storage.c', 'hang/diagnosis.c', 'hang/sockets.c',
   include_directories: inc,
   dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, mirror_ipc, mnl, sodium, systemd_headers],
   c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))

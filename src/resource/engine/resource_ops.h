@@ -195,6 +195,13 @@ struct resource_retry {
         char cause[256]; /* The last failure. */
 };
 
+enum resource_pause {
+        RESOURCE_PAUSE_NONE,
+        RESOURCE_PAUSE_PENDING, /* The later resources are stopping, or are starting again. */
+        RESOURCE_PAUSE_IN_EFFECT,
+        RESOURCE_PAUSE_FAILED,
+};
+
 struct resource {
         const struct resource_ops *ops;
         struct resource_context *context;
@@ -230,8 +237,9 @@ struct resource {
         bool seen_running; /* The cached value of resource_was_seen_running(). */
         /* When the last restart or reload by an administrator ended; INSTANT_NEVER during one, 0 if there was none. */
         instant external_restart_end;
-        unsigned
-                hung_checks; /* A bit for each check of the group that is down because this program is hung. */
+        /* A bit for each check of the group that is down because this program is hung. */
+        unsigned hung_checks;
+        enum resource_pause pause; /* See resource_begin_pause(). */
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;
@@ -306,6 +314,13 @@ bool resource_should_be_primary(const struct resource *r);
 /* For replicated data: returns true if the node's copy and notes are out of reach. Serial and disk links carry
  * neither, so a node that has only those is absent as soon as it begins to stop the group. */
 bool resource_is_peer_absent(const struct resource *r, int node);
+/* Stops the services after the started resource `r`, and those of dependent groups on this node, so that their
+ * files can be replaced. They stay stopped until resource_end_pause(), or until `r` stops. Returns NULL, or the
+ * reason for a refusal. */
+const char *resource_begin_pause(struct resource *r);
+void resource_end_pause(struct resource *r);
+/* Returns the progress of the last of these two calls. After RESOURCE_PAUSE_FAILED, `*ret_why` is the reason. */
+enum resource_pause resource_get_pause(const struct resource *r, const char **ret_why);
 /* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
 const struct config_group *resource_find_group(const struct resource *r);
 /* Returns true if `node` is one of the nodes of the resource's group. */

@@ -379,6 +379,8 @@ static bool step_starting(struct resource_group *g)
                 group_abandon_start_or_recovery(g);
                 return true;
         }
+        if (group_stays_paused(g))
+                return false;
         if (report_if_serving(g))
                 return true;
         for (size_t i = 0; i < g->count; i++) {
@@ -559,7 +561,7 @@ static bool step_once(struct resource_group *g)
         case GROUP_ROLLING_BACK: return step_rolling_back(g);
         case GROUP_STOPPING: return step_stopping(g);
         case GROUP_FREEZING: return group_step_freezing(g);
-        case GROUP_UP: return group_step_independent(g);
+        case GROUP_UP: return !group_stays_paused(g) && group_step_independent(g);
         case GROUP_FROZEN:
         case GROUP_IDLE:
         case GROUP_RESTART_BACKOFF:

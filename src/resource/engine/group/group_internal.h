@@ -8,6 +8,7 @@
  *   hang.c             which program loses its stop timeout after a hang
  *   independent.c      resources without which the group keeps running
  *   maintenance.c      which resources are in maintenance
+ *   pause.c            keeping services stopped while their files are restored
  *   live_migration.c   live migration
  *   stray_resources.c  resources that were started outside haven, and the end of maintenance
  *   reload.c           applying a reloaded configuration */
@@ -188,6 +189,15 @@ bool group_stop_resource(struct resource_group *g, struct resource *r);
 void group_start_again(struct resource_group *g);
 /* Schedules another step after a short delay, to poll conditions of other groups and other nodes. */
 void group_schedule_poll(struct resource_group *g);
+
+/* Returns true if `g` lists `first` in its setting `after`. */
+bool group_starts_after(const struct resource_group *g, const struct resource_group *first);
+/* Restarts the resources that an operator's command has put into `stop_queue`, and with `dependents` also the
+ * groups that start after this one. */
+void group_begin_manual_restart(struct resource_group *g, bool dependents);
+/* Returns true if nothing may start, because a resource has asked for a pause; defined in pause.c. Call it once
+ * `stop_queue` has been processed. */
+bool group_stays_paused(struct resource_group *g);
 
 /* Works on the resources that a reload must stop (`stop_queue`); defined in reload.c. Returns false if the
  * reload has nothing left to do, so that the caller can continue with its own step. Otherwise returns true,

@@ -193,7 +193,7 @@ bool group_step_stop_queue(struct resource_group *g, bool *ret_more)
 
 /* ---- Order between the groups of this node ---- */
 
-static bool starts_after(const struct resource_group *g, const struct resource_group *first)
+bool group_starts_after(const struct resource_group *g, const struct resource_group *first)
 {
         const struct config *c = g->context->setup.config;
         int i = config_find_group(c, g->name);
@@ -206,7 +206,7 @@ bool group_maintenance_blocks_restart(const struct resource_group *g)
         if (group_maintenance_defers_recovery(g, 0))
                 return true;
         for (const struct resource_group *d = g->context->groups; d; d = d->next)
-                if (d->state != GROUP_IDLE && d->state != GROUP_PROBING && starts_after(d, g) &&
+                if (d->state != GROUP_IDLE && d->state != GROUP_PROBING && group_starts_after(d, g) &&
                     group_maintenance_blocks_restart(d))
                         return true;
         return false;
@@ -247,7 +247,7 @@ static void begin_reloading(struct resource_group *g)
 {
         g->reloading = true;
         for (struct resource_group *d = g->context->groups; d; d = d->next) {
-                if (d->state == GROUP_IDLE || d->state == GROUP_PROBING || !starts_after(d, g))
+                if (d->state == GROUP_IDLE || d->state == GROUP_PROBING || !group_starts_after(d, g))
                         continue;
                 queue_for_restart(d);
                 if (d->state == GROUP_UP && d->stop_queue_count > 0)
@@ -271,7 +271,7 @@ void group_end_reloading(struct resource_group *g)
 
         g->reloading = g->manual_restart = false;
         for (struct resource_group *d = g->context->groups; failed && d; d = d->next) {
-                if (!group_is_coming_up(d) || !starts_after(d, g))
+                if (!group_is_coming_up(d) || !group_starts_after(d, g))
                         continue;
                 d->start_abandoned = true;
                 text_format(d->reason, sizeof(d->reason),
@@ -303,7 +303,7 @@ bool group_waits_for_dependents(struct resource_group *g)
         bool waits = false;
 
         for (const struct resource_group *d = g->context->groups; g->reloading && d; d = d->next) {
-                if (d->stop_queue_count == 0 || !starts_after(d, g))
+                if (d->stop_queue_count == 0 || !group_starts_after(d, g))
                         continue;
                 waits = true;
                 stuck = d->stop_queue_blocked || d->reload_postponed ? d : stuck;
@@ -330,12 +330,22 @@ bool group_waits_for_dependents(struct resource_group *g)
 bool group_waits_for_dependency_reload(const struct resource_group *g)
 {
         for (const struct resource_group *first = g->context->groups; first; first = first->next)
-                if (first->reloading && !first->reload_postponed && starts_after(g, first))
+                if (first->reloading && !first->reload_postponed && group_starts_after(g, first))
                         return true;
         return false;
 }
 
 /* ---- `haven restart`, which uses the same order ---- */
+
+void group_begin_manual_restart(struct resource_group *g, bool dependents)
+{
+        if (g->state == GROUP_UP)
+                reenter_starting_state(g);
+        g->manual_restart = true;
+        if (dependents)
+                begin_reloading(g);
+        loop_timer_set_soon(g->step_timer);
+}
 
 const char *engine_restart_resource(struct engine *e, int group, size_t index)
 {
@@ -355,11 +365,7 @@ const char *engine_restart_resource(struct engine *e, int group, size_t index)
                         g->stop_queue[g->stop_queue_count++] = (struct queued_stop){g->resource[i], true};
         text_format(g->reason, sizeof(g->reason), "an operator restarted %s %s", first->ops->name,
                     first->config.name);
-        reenter_starting_state(g);
-        g->manual_restart = true;
-        if (affects_other_groups(first))
-                begin_reloading(g);
-        loop_timer_set_soon(g->step_timer);
+        group_begin_manual_restart(g, affects_other_groups(first));
         return NULL;
 }
 

@@ -72,7 +72,7 @@ static void raise_helper_problems(const struct mirror_resource *m, const struct 
                         problem_set_remedy(
                                 problem_raise(to, &problem_mirror_files_quarantined, "%s",
                                               s->problem[i].cause),
-                                "list them with 'haven mirror quarantined'; bring them back with 'haven mirror restore --quarantined %s', or delete them with 'haven mirror discard %s'",
+                                "list them with 'haven mirror quarantined'; bring them back with 'haven mirror restore --quarantined %s' (restarts the services; --force replaces later writes), or run 'haven mirror discard %s'",
                                 path, path);
                 if (strcmp(s->problem[i].code, problem_mirror_path_skipped.code) == 0) {
                         struct problem *p =
@@ -251,7 +251,8 @@ static struct mirror_desired_state build_desired_state(const struct mirror_resou
         struct mirror_desired_state w = {.goal = MIRROR_GOAL_REPLICA,
                                          .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
                                          .loss_ms = m->r.config.mirror.loss.us / 1000,
-                                         .rate = (uint64_t)m->r.config.mirror.rate};
+                                         .rate = (uint64_t)m->r.config.mirror.rate,
+                                         .pause = m->pause};
         int source = leads ? -1 : m->decision.source, primary = source >= 0 ? source : m->owner;
 
         if (source >= 0)
@@ -297,6 +298,7 @@ static void send_desired_state(struct mirror_resource *m)
 
         if (m->helper.socket == -1 ||
             (m->desired.order && w.goal == m->desired.goal && w.begin == m->desired.begin &&
+             w.pause.request == m->desired.pause.request && w.pause.services == m->desired.pause.services &&
              w.keep_fork == m->desired.keep_fork && strcmp(w.more_owners, m->desired.more_owners) == 0 &&
              w.settle_ms == m->desired.settle_ms && w.rate == m->desired.rate &&
              w.loss_ms == m->desired.loss_ms && strcmp(w.epoch, m->desired.epoch) == 0 &&
@@ -398,6 +400,26 @@ static void approve_or_refuse_promotion(struct mirror_resource *m)
                         large[0] ? "; still in transfer: " : "", large);
 }
 
+/* Stops or starts the group's services for a restore, and updates the reply to haven-mirror. */
+static void update_pause(struct mirror_resource *m, uint64_t request)
+{
+        static const enum mirror_services services[] = {[RESOURCE_PAUSE_NONE] = MIRROR_SERVICES_RUNNING,
+                                                        [RESOURCE_PAUSE_PENDING] = MIRROR_SERVICES_CHANGING,
+                                                        [RESOURCE_PAUSE_IN_EFFECT] = MIRROR_SERVICES_STOPPED,
+                                                        [RESOURCE_PAUSE_FAILED] = MIRROR_SERVICES_FAILED};
+        const char *why = NULL;
+
+        if (request == m->pause.request && (request == 0 || m->pause.services == MIRROR_SERVICES_FAILED))
+                return;
+        if (request != m->pause.request) {
+                resource_end_pause(&m->r);
+                why = request % 2 ? resource_begin_pause(&m->r) : NULL;
+        }
+        m->pause.request = request;
+        m->pause.services = why ? MIRROR_SERVICES_FAILED : services[resource_get_pause(&m->r, &why)];
+        text_copy(m->pause.why, sizeof(m->pause.why), m->pause.services == MIRROR_SERVICES_FAILED ? why : "");
+}
+
 static void handle_status_report(struct mirror_resource *m, const struct mirror_status *status)
 {
         struct resource *r = &m->r;
@@ -415,6 +437,7 @@ static void handle_status_report(struct mirror_resource *m, const struct mirror_
                 m->all_received_at =
                         instant_max(m->all_received_at, (instant){.us = status->received_ms * 1000});
         update_status_text(m);
+        update_pause(m, status->pause);
         approve_or_refuse_promotion(m);
         bool current = status->order >= m->desired.order;
         if (current && r->state == RESOURCE_STARTING && status->role == MIRROR_ROLE_PRIMARY)
@@ -504,6 +527,7 @@ static void on_helper_exit(void *user, int status)
         char how[CHILD_STATUS_TEXT_SIZE];
 
         m->has_status = false;
+        update_pause(m, 0);
         log_warning("mirror %s: the helper process haven-mirror ended: %s; restarting it", m->r.config.name,
                     child_status_format(status, how));
         supervised_restart_later(&m->helper);
@@ -583,6 +607,7 @@ static void update_helper_settings(struct mirror_resource *m)
         if (same || !m->helper.running)
                 return;
         stop_helper(m);
+        update_pause(m, 0);
         start_helper(m);
 }
 
@@ -683,6 +708,13 @@ static void mirror_resource_set_owner(struct resource *r, int owner, struct engi
                 start_helper(m);
         }
         update_helper_settings(m);
+        /* A hung haven-mirror must not keep the services stopped. */
+        if (instant_reached(instant_now(),
+                            instant_add((instant){.us = m->status.sent_ms * 1000}, STATUS_STALE_AFTER)) &&
+            r->pause != RESOURCE_PAUSE_NONE) {
+                resource_end_pause(r);
+                m->pause.services = MIRROR_SERVICES_FAILED;
+        }
         mirror_update_eligibility(m);
         send_desired_state(m);
         mirror_finish_stop_if_safe(m, !m->helper.running);

@@ -79,6 +79,7 @@ struct mirror_resource {
         bool lacks_final_changes; /* A former primary has stopped with changes that this node lacks. */
         struct mirror_catch_up catch_up;
         struct mirror_stop_state stop;
+        struct mirror_pause_reply pause;
         char text[RESOURCE_TEXT_SIZE];
         char ineligible_reason[RESOURCE_TEXT_SIZE / 2]; /* The reason why this node is ineligible. */
 };

@@ -279,15 +279,22 @@ static json_t *new_deleted_files_request(const struct cli_mirror_context *run, c
                          (json_int_t)((since.us + 999) / 1000));
 }
 
-static void print_deleted_file(const struct cli_mirror_context *run, const json_t *row)
+#define DATE_SIZE 32
+
+static const char *format_date(const json_t *row, const char *key, char date[static DATE_SIZE])
 {
-        time_t when = (time_t)json_get_integer(row, "deleted");
-        char date[32] = "";
+        time_t when = (time_t)json_get_integer(row, key);
         struct tm tm;
 
-        if (localtime_r(&when, &tm))
-                strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &tm);
-        printf("%s  %12lld  %s  ", date, json_get_integer(row, "size"), json_get_string(row, "node"));
+        return localtime_r(&when, &tm) && strftime(date, DATE_SIZE, "%Y-%m-%d %H:%M:%S", &tm) ? date : "";
+}
+
+static void print_deleted_file(const struct cli_mirror_context *run, const json_t *row)
+{
+        char date[DATE_SIZE];
+
+        printf("%s  %12lld  %s  ", format_date(row, "deleted", date), json_get_integer(row, "size"),
+               json_get_string(row, "node"));
         cli_mirror_print_path(run, row);
         puts(json_has_string(row, "type", "directory") ? "/" : "");
 }
@@ -345,6 +352,7 @@ static size_t print_files_in_state(const struct cli_mirror_context *run, const j
 {
         const json_t *row;
         size_t i, count = 0;
+        char date[DATE_SIZE];
 
         json_array_foreach(rows, i, row)
         {
@@ -357,6 +365,8 @@ static size_t print_files_in_state(const struct cli_mirror_context *run, const j
                 }
                 printf("%-8s  ", state);
                 cli_mirror_print_path(run, row);
+                if (json_object_get(row, "replaced"))
+                        printf(" (replaces the version of %s)", format_date(row, "replaced", date));
                 fputs(json_object_get(row, "reason") ? ": " : "", stdout);
                 text_print_sanitized(stdout, json_get_string(row, "reason"));
                 putchar('\n');
@@ -364,13 +374,41 @@ static size_t print_files_in_state(const struct cli_mirror_context *run, const j
         return count;
 }
 
+/* Says what the restore means for the services and for their recent writes. */
+static void explain_restore(const struct cli_mirror_context *run, const json_t *rows, size_t restored)
+{
+        const struct config_group *g = run->group;
+        bool restarted = false, replaced = false, has_services = false;
+
+        for (size_t i = 0; i < json_array_size(rows); i++) {
+                restarted |= json_has_string(json_array_get(rows, i), "state", "restarted");
+                replaced |= json_object_get(json_array_get(rows, i), "replaced") != NULL;
+        }
+        for (const struct config_resource *r = run->mirror; r < g->resource + g->resource_count; r++)
+                has_services |= r->kind != RESOURCE_MIRROR && r->kind != RESOURCE_ADDRESS;
+        fflush(stdout);
+        if (replaced)
+                fputs("The replaced files have the writes since the failover or deletion, and are now quarantined; see 'haven mirror quarantined'.\n",
+                      stderr);
+        if (has_services && restarted)
+                fprintf(stderr, "The services of group %s were stopped during the restore.\n", g->name);
+        else if (has_services && restored > 0 && !run->arguments->given[OPTION_FORCE])
+                fprintf(stderr,
+                        "The services of group %s were not restarted. If one reads these files only at its start, repeat the command with --force.\n",
+                        g->name);
+}
+
 static void cli_mirror_restore(struct cli_mirror_context *run)
 {
-        bool quarantined = run->arguments->given[OPTION_QUARANTINED];
-        json_t *request = new_deleted_files_request(run, quarantined ? "restore-quarantined" : "restore"),
+        bool quarantined = run->arguments->given[OPTION_QUARANTINED],
+             force = run->arguments->given[OPTION_FORCE];
+        json_t *request = new_deleted_files_request(run, force         ? "replace"
+                                                         : quarantined ? "restore-quarantined"
+                                                                       : "restore"),
                *rows = json_array();
 
-        json_object_set_new(request, "force", json_boolean(run->arguments->given[OPTION_FORCE]));
+        json_object_set_new(request, "force", json_boolean(force));
+        json_object_set_new(request, "quarantined", json_boolean(quarantined));
         json_object_set_new(request, "nodes", group_nodes_to_json(run));
         bool succeeded =
                 cli_mirror_request(run, MIRROR_NODE_PRIMARY, request, span_us(0), append_reply_row, rows);
@@ -378,6 +416,8 @@ static void cli_mirror_restore(struct cli_mirror_context *run)
                existing = print_files_in_state(run, rows, "exists");
         (void)print_files_in_state(run, rows, "skipped");
         size_t failed = print_files_in_state(run, rows, "failed");
+        if (!run->arguments->given[OPTION_JSON])
+                explain_restore(run, rows, restored);
         json_decref(rows);
         if (succeeded && failed > 0)
                 text_format(run->error, sizeof(run->error),
@@ -388,7 +428,7 @@ static void cli_mirror_restore(struct cli_mirror_context *run)
                         run->error, sizeof(run->error), "nothing was restored at %s/%s: %s",
                         run->mirror->name, run->path,
                         existing
-                                ? "a file of that name exists, and haven does not overwrite files; rename the existing file first"
+                                ? "a file of that name exists, and haven does not overwrite files; rename the existing file first, or add --force"
                         : quarantined
                                 ? "no matching files are quarantined; see 'haven mirror quarantined'"
                                 : "no matching deleted files are kept on any node; see 'haven mirror deleted'");
@@ -699,8 +739,6 @@ static enum cli_status check_arguments(const struct command *command, const stru
                         return command_usage_error(command, "'%s' is not a duration such as 90s, 20m or 2h",
                                                    a->value[option]);
         }
-        if (a->given[OPTION_FORCE] && !a->given[OPTION_QUARANTINED])
-                return command_usage_error(command, "--force requires --quarantined");
         return CLI_OK;
 }
 
