@@ -201,7 +201,7 @@ name that is not printable UTF-8, *path* has a printable form and *path_hex* the
 *haven mirror quarantined* [_PATH_...] [*--since* _DURATION_] [*--json*]
 	Lists the quarantined files of all nodes, in the format of *haven mirror deleted*. The time is that of the move into the quarantine.
 
-*haven mirror restore* _PATH_... [*--since* _DURATION_] [*--quarantined* [*--force*]] [*--json*]
+*haven mirror restore* _PATH_... [*--since* _DURATION_] [*--quarantined*] [*--force*] [*--json*]
 	Restores the deleted and quarantined files at and below _PATH_ on the primary, from whichever node keeps them. *--quarantined* leaves
 	out the deleted files. Files get back their owner, mode, modification time and extended attributes. Of several versions, the latest is
 	restored.
@@ -210,8 +210,14 @@ name that is not printable UTF-8, *path* has a printable form and *path_hex* the
 	content. Lock files are restored only if _PATH_ names them: files named _\*.lock_ in a Git directory, and empty files named _\*.lock_ or
 	_\*.lck_.
 
-	The command fails if nothing was restored, if any file could not be restored or was not kept, or if a node did not answer. The JSON
-	members are *path*, *node*, *state* (*restored*, *exists*, *skipped* or *failed*) and *reason*.
+	To restore a quarantined file, or any file with *--force*, haven stops the resources after the mirror and the groups that start after its
+	group on that node. Addresses, mirrors and databases stay up. The resources start again when the restore ends, is interrupted or stalls
+	for a minute. In maintenance, such a restore is refused until you have stopped them. *--force* is also refused by a primary that runs
+	0.5.0 or earlier.
+
+	The command fails if nothing was restored, if any file could not be restored or was not kept, if a node did not answer, or if the
+	resources did not start again. The JSON members are *path*, *node*, *state* (*restored*, *exists*, *skipped* or *failed*), *reason* and
+	*replaced* (the modification time of the replaced file, in seconds since 1970).
 
 	A missing parent directory gets the attributes that it had at the deletion. If no node has recorded them, it is accessible only to root.
 
@@ -334,8 +340,13 @@ contains a mount point, a database directory or a special file.
 
 # INITIAL SYNCHRONIZATION
 
-A new mirror starts when every node of the group has reported whether it has files from an earlier use. A node with files is preferred as
-the first primary. Other nodes quarantine their differing files. *haven status* shows the progress and the remaining time.
+If a group has run without the mirror, the node that ran it last is the first primary, even if its directory is empty. This includes a
+changed path, and a mirror that is added again. *haven apply* names the node. A running group waits for no other node, and a stopped one for
+all. To start from another node's files, stop the group, add the mirror, and run *haven files --accept-loss* _DIRECTORY_ on that node.
+
+The mirror of a new group starts when every node has reported whether it has files. A node with files is preferred as the first primary.
+
+The other nodes quarantine their differing files. *haven status* shows the progress and the remaining time.
 
 # DELETED FILES
 
@@ -452,6 +463,18 @@ _mirror.md_ shows how to choose a copy. *haven files --force* _DIRECTORY_ on the
 If the file system of the directory returns I/O errors or becomes read-only, the mirror fails on that node, and the group fails over.
 Replication resumes when you have repaired and mounted the file system.
 
+# DATABASES
+
+haven skips the data directories of PostgreSQL (with _PG_VERSION_, _base_ and _global_), and of MariaDB and MySQL (with _ibdata1_ and
+_mysql_). While the primary has one, no other node is eligible, and planned moves are refused. The same applies if the mirrored directory is
+itself a data directory, or if a file system that is mounted in it has one in its top two levels.
+
+Replicate the database with a resource of *haven-databases*(5) outside the mirror, or keep it on DRBD or a shared disk. If its node is lost,
+*haven files --accept-loss* _DIRECTORY_ on another node starts the group without the database.
+
+A directory that another resource replicates or mounts prevents no failover. Neither does an excluded one, so exclude a database only if
+something else provides it on every node. A node that runs 0.5.0 or earlier gets no switchover, but still takes over after a failure.
+
 # VIRTUAL MACHINES
 
 The disk image of a running QEMU machine is not replicated until the machine stops, so a failover finds the image of its last stop. *haven
@@ -465,8 +488,7 @@ A virtual machine that must fail over needs shared storage (*haven-filesystem*(5
 haven skips the following, and *haven mirror list* shows each skipped path:
 
 - Mounted file systems and files. While the primary has one, a switchover is postponed, but a failover is possible.
-- The data directories of PostgreSQL (with _PG_VERSION_, _base_ and _global_) and MariaDB (with _ibdata1_ and _mysql_). A database that
-  haven manages must be outside the mirror.
+- Data directories; see *DATABASES*.
 - Paths of more than 4095 bytes below the mirrored directory.
 - Device files, sockets, FIFOs, _.haven_ and _lost+found_.
 

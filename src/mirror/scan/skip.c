@@ -2,6 +2,7 @@
 #include "mirror/scan/skip.h"
 
 #include "base/clock.h"
+#include "base/parse.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "mirror/backlog.h"

@@ -681,8 +681,12 @@ static bool mirror_resource_on_timeout(struct resource *r)
  * with the previous haven-core. */
 static void mirror_resource_probe(struct resource *r)
 {
+        struct mirror_resource *m = as_mirror_resource(r);
+
+        mirror_decide(m); /* The mirror might have been added while haven-core was down. */
+        m->timeline_floor = m->decision.timeline_floor;
         r->ineligible = false;
-        as_mirror_resource(r)->promotion_approved = true;
+        m->promotion_approved = true;
         mirror_resource_start(r);
 }
 

@@ -25,8 +25,7 @@ def wait_blocked(s):
     """Waits until beta has decided not to take over from the offline alpha."""
     s.c.wait_node("alpha", "offline", names=["beta"], timeout=PATIENCE)
     s.wait_text("beta", "continue without the database")
-    wait_for(lambda: s.group("beta")["state"] in ("started", "waiting"), PATIENCE, lambda: s.group("beta"), 0.2)
-    assert s.group("beta")["state"] == "waiting"
+    s.c.wait_group("site", state="stopped", names=["beta"], timeout=PATIENCE)
 
 
 def check_stays_on_alpha(s):

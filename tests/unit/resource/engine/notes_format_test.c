@@ -1,5 +1,7 @@
-/* The recorded notes of promotable resources and cloud addresses are read, and are written in the same form. */
+/* The recorded notes of promotable resources, cloud addresses and mirrors are read, and are written in the same form. */
 #include "resource/types/address/address_provider.c" /* NOLINT(bugprone-suspicious-include) */
+#include "resource/types/mirror/last_use.h"
+#include "resource/types/mirror/mirror_internal.h"
 #include "resource/types/ocf/crm_tools.h"
 #include "resource/types/ocf/promotable_internal.h"
 
@@ -234,6 +236,40 @@ static void test_holder_of_a_cloud_address_is_read_and_written(void **state)
         }
 }
 
+static void test_notes_of_a_mirror_are_read_and_written(void **state)
+{
+        static struct mirror_resource m = {
+                .r = {.context = &context,
+                      .group = "web",
+                      .config = {.kind = RESOURCE_MIRROR, .name = "/srv/www"}},
+                .status = {.role = MIRROR_ROLE_PRIMARY, .mark = MIRROR_TREE_REPLICATED},
+                .has_status = true,
+                .promotion_approved = true};
+        const char *text;
+
+        begin(BETA, ROLE_STOPPED);
+        text_copy(s.group.name, sizeof(s.group.name), "web");
+        struct mirror_last_use last = mirror_last_use_find(&context.setup, &s.group, "/srv/www");
+        assert_true(last.node == BETA && last.mirrored && last.epoch.term == 3 && last.epoch.n == 64);
+        assert_false(mirror_last_use_find(&context.setup, &s.group, "/srv/mail").mirrored);
+        mirror_last_use_withdraw(&context.setup, "web");
+        assert_int_equal(mirror_last_use_find(&context.setup, &s.group, "/srv/www").node, ALPHA);
+        mirror_last_use_record(&context.setup, "web", (struct engine_epoch){3, 64},
+                               &(struct resource *){&m.r}, 1);
+        assert_as_recorded("last-use web beta");
+
+        /* Only a full scan ends the record. */
+        mirror_publish_database(&m);
+        assert_int_equal(mirror_find_database(&m, &text), BETA);
+        text_copy(m.status.database.text, sizeof(m.status.database.text), text);
+        erase("mirror-database web /srv/www");
+        mirror_publish_database(&m);
+        assert_as_recorded("mirror-database web /srv/www");
+        m.status.database = (struct mirror_database_status){.is_known = true};
+        mirror_publish_database(&m);
+        assert_int_equal(mirror_find_database(&m, NULL), -1);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -241,6 +277,7 @@ int main(void)
                 cmocka_unit_test_teardown(test_source_publishes_its_standing_and_positions, end),
                 cmocka_unit_test_teardown(test_target_reads_the_positions_and_confirms_them, end),
                 cmocka_unit_test_teardown(test_holder_of_a_cloud_address_is_read_and_written, end),
+                cmocka_unit_test_teardown(test_notes_of_a_mirror_are_read_and_written, end),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
