@@ -467,7 +467,7 @@ Replication resumes when you have repaired and mounted the file system.
 
 haven skips the data directories of PostgreSQL (with _PG_VERSION_, _base_ and _global_), and of MariaDB and MySQL (with _ibdata1_ and
 _mysql_). While the primary has one, no other node is eligible, and planned moves are refused. The same applies if the mirrored directory is
-itself a data directory, or if a file system that is mounted in it has one in its top two levels.
+itself a data directory, or if a local disk that is mounted in it has one in its top two levels.
 
 Replicate the database with a resource of *haven-databases*(5) outside the mirror, or keep it on DRBD or a shared disk. If its node is lost,
 *haven files --accept-loss* _DIRECTORY_ on another node starts the group without the database.

@@ -5,7 +5,6 @@
 #include "base/path.h"
 #include "base/text.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -26,25 +25,6 @@ bool detect_database_directory(int fd, const char *name)
             has_entry(fd, name, "base", S_IFDIR))
                 return true;
         return has_entry(fd, name, "ibdata1", S_IFREG) && has_entry(fd, name, "mysql", S_IFDIR);
-}
-
-/* A disk of its own for a database has few entries, whereas a share with uploads can have millions. */
-#define MOUNT_ENTRIES_MAX 32
-
-bool detect_mounted_database(int fd, const char *name)
-{
-        auto_close int top = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-        DIR *d = top == -1 ? NULL : fdopendir(top);
-        const struct dirent *e;
-
-        if (!d)
-                return false;
-        int at = take_fd(&top);
-        bool found = detect_database_directory(at, ".");
-        for (int i = 0; i < MOUNT_ENTRIES_MAX && !found && (e = readdir(d)); i++)
-                found = e->d_name[0] != '.' && detect_database_directory(at, e->d_name);
-        closedir(d);
-        return found;
 }
 
 /* QEMU takes a shared lock on one byte for each permission that it holds on an image, starting at byte 100.

@@ -9,9 +9,7 @@
 /* Returns true if the directory `name` in `fd` is a data directory of PostgreSQL, MariaDB or MySQL. */
 bool detect_database_directory(int fd, const char *name);
 #define DATABASE_DIRECTORY_MESSAGE "is a database directory and is not replicated; see haven-databases(5)"
-/* Returns true if the mount point `name` in `fd`, or one of the first directories in it, is such a directory. */
-bool detect_mounted_database(int fd, const char *name);
-#define MOUNTED_DATABASE_MESSAGE "is a mount point with a database and is not replicated"
+#define MOUNTED_DATABASE_MESSAGE   "is a mount point with a database and is not replicated"
 
 /* Returns true if QEMU holds its write lock on the open file. Either a virtual machine is running from the
  * file, or a QEMU tool is changing it. */

@@ -10,11 +10,16 @@
 #include "mirror/scan/detect.h"
 #include "mirror/scan/pattern.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define MOUNT_TABLE "/proc/self/mountinfo"
+/* A disk for a database has few entries at its top, whereas one for uploads can have millions. */
+#define MOUNT_ENTRIES_MAX 32
 
 #define PATH_DISPLAY_MAX 200 /* maximum bytes of a path in the status */
 #define PROBLEM_PATH_MAX 100 /* the same in the cause of a problem */
@@ -37,19 +42,54 @@ bool scan_is_managed(const char *path)
 
         for (const char *at = managed_directories, *end; (end = strchr(at, '\n')); at = end + 1) {
                 text_format(managed, sizeof(managed), "%.*s", (int)(end - at), at);
-                if (request_path_is_below(path, managed) || (path[0] && request_path_is_below(managed, path)))
+                if (request_path_is_below(path, managed))
                         return true;
         }
         return false;
 }
 
 /* Returns true if the failover of a database in this directory is not the mirror's concern (mirror rule M45). */
-static bool is_provided_otherwise(const struct scan *l, const struct scan_target *t)
+static bool is_provided_otherwise(const struct scan *l, const char *dir, const char *name)
 {
         char path[ITEM_PATH_SIZE];
 
-        return item_path_join(t->dir, t->name, path) &&
+        return item_path_join(dir, name, path) &&
                (scan_is_managed(path) || exclude_matches(l->exclude, path, PATTERN_ANY_NAME, false));
+}
+
+/* A network file system is available to the other nodes too, and reading it could hang. */
+static bool is_local_mount(const char *point)
+{
+        struct mount_table t;
+
+        if (mount_table_read(MOUNT_TABLE, &t) < 0)
+                return false;
+        const struct mount_entry *e = mount_find_by_path(&t, point);
+        bool local = e && (text_starts_with(e->source, "/dev/") || strcmp(e->type, "zfs") == 0);
+        mount_table_free(&t);
+        return local;
+}
+
+/* Returns true if the mount point, or one of the first directories in it, is a database directory. The open tree
+ * does not show its mounts, so the absolute path is needed. */
+static bool has_mounted_database(const struct scan *l, const struct scan_target *t)
+{
+        char root[PATH_MAX], path[ITEM_PATH_SIZE], point[PATH_MAX + ITEM_PATH_SIZE];
+        const struct dirent *e;
+
+        if (is_provided_otherwise(l, t->dir, t->name) || !item_path_join(t->dir, t->name, path) ||
+            !realpath(l->tree->path, root))
+                return false;
+        text_format(point, sizeof(point), "%s/%s", root, path);
+        DIR *d = is_local_mount(point) ? opendir(point) : NULL;
+        if (!d)
+                return false;
+        bool found = detect_database_directory(dirfd(d), ".");
+        for (int i = 0; i < MOUNT_ENTRIES_MAX && !found && (e = readdir(d)); i++)
+                found = e->d_name[0] != '.' && detect_database_directory(dirfd(d), e->d_name) &&
+                        !is_provided_otherwise(l, path, e->d_name);
+        closedir(d);
+        return found;
 }
 
 const char *scan_skip_reason(const struct scan *l, const struct scan_target *t)
@@ -57,16 +97,15 @@ const char *scan_skip_reason(const struct scan *l, const struct scan_target *t)
         if (strlen(t->dir) + strlen(t->name) + 2 > ITEM_PATH_SIZE)
                 return long_path_reason;
         if (inner_mounts_contain(l, t->dir, t->name, S_ISDIR(t->st.st_mode)))
-                return !is_provided_otherwise(l, t) && detect_mounted_database(t->dir_fd, t->name)
-                               ? MOUNTED_DATABASE_MESSAGE
-                               : MOUNT_POINT_MESSAGE;
+                return has_mounted_database(l, t) ? MOUNTED_DATABASE_MESSAGE : MOUNT_POINT_MESSAGE;
         if (S_ISREG(t->st.st_mode) || S_ISLNK(t->st.st_mode))
                 return NULL;
         if (!S_ISDIR(t->st.st_mode))
                 return special_file_reason;
         if (!detect_database_directory(t->dir_fd, t->name))
                 return NULL;
-        return is_provided_otherwise(l, t) ? managed_database_reason : DATABASE_DIRECTORY_MESSAGE;
+        return is_provided_otherwise(l, t->dir, t->name) ? managed_database_reason
+                                                         : DATABASE_DIRECTORY_MESSAGE;
 }
 
 void scan_report_skipped(struct scan *l, const char *dir, const char *name, const char *why)
@@ -208,8 +247,6 @@ bool scan_has_only_new_files(struct scan *l, const char *dir)
 }
 
 /* --- Mount points --- */
-
-#define MOUNT_TABLE "/proc/self/mountinfo"
 
 static bool is_unexcluded_mount(const struct scan *l, const char *dir, const char *name)
 {

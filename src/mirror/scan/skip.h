@@ -6,8 +6,7 @@
 /* Sets the directories whose data another resource provides on every node (struct mirror_settings). The list must
  * remain valid. Call this function before the first scan. */
 void scan_set_managed_directories(const char *list);
-/* Returns true if `path`, which is relative to the mirrored directory, is at or below one of those directories, or
- * is a subdirectory above one. */
+/* Returns true if `path`, which is relative to the mirrored directory, is at or below one of those directories. */
 bool scan_is_managed(const char *path);
 /* Returns the reason why the entry is not replicated, or NULL if it is replicated. */
 const char *scan_skip_reason(const struct scan *l, const struct scan_target *t);

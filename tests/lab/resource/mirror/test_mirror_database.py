@@ -11,6 +11,13 @@ from mirror_site import PATIENCE, WWW, Site
 LAYOUTS = {"postgresql": "mkdir -p {0}/base {0}/global; echo 15 >{0}/PG_VERSION; echo rows >{0}/base/1",
            "mariadb": "mkdir -p {0}/mysql; echo rows >{0}/ibdata1",
            "own disk": "mkdir -p {0} /mnt/disk/data/mysql; echo rows >/mnt/disk/data/ibdata1; mount --bind /mnt/disk {0}"}
+DATABASE_GROUP = """group db {
+    nodes = {alpha, beta}
+    initial-state = stopped
+    accept-split = yes
+    postgresql main { data = %s/db }
+}
+""" % WWW
 EARLIER = os.path.join(os.environ.get("HAVEN_EARLIER_BUILD", ""), "bin/havend")
 
 
@@ -86,7 +93,7 @@ def test_mirror_of_a_database_directory_says_so(cluster, from_the_start):
 def test_database_of_another_resource_prevents_no_failover(cluster):
     s = site_with_database(cluster)
     check_stays_on_alpha(s)
-    s.c.reconfigure(s.c.text + "group db {\n nodes = {alpha, beta}\n initial-state = stopped\n postgresql main { data = %s/db }\n}\n" % WWW)
+    s.c.reconfigure(s.c.text + DATABASE_GROUP)
     for node in s.names:
         s.haven(node, "reload")
     health.wait_cleared(s.c, "mirror-path-skipped")
