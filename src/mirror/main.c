@@ -176,8 +176,9 @@ static void report_database(const struct mirror_role_status *is, struct mirror_s
         d->is_known = s->role == MIRROR_ROLE_PRIMARY && is->has_scanned;
         d->on_primary = s->role == MIRROR_ROLE_REPLICA && is->primary_skips_database;
         if (root != -1 && !scan_is_managed("") && detect_database_directory(root, "."))
-                text_copy(d->text, sizeof(d->text),
-                          "the mirrored directory is itself a database directory, so nothing is replicated");
+                text_copy(
+                        d->text, sizeof(d->text),
+                        "the mirrored directory is itself a database directory, which a mirror cannot replicate");
         else
                 (void)scan_describe_omissions("", OMISSIONS_DATABASES, d->text, sizeof(d->text));
         text_sanitize(d->text);

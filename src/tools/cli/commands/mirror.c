@@ -5,6 +5,7 @@
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/net/ip.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "mirror/request/format.h"
@@ -377,6 +378,7 @@ static size_t print_files_in_state(const struct cli_mirror_context *run, const j
 /* Says what the restore means for the services and for their recent writes. */
 static void explain_restore(const struct cli_mirror_context *run, const json_t *rows, size_t restored)
 {
+        const struct config *c = run->config;
         const struct config_group *g = run->group;
         bool restarted = false, replaced = false, has_services = false;
 
@@ -386,16 +388,19 @@ static void explain_restore(const struct cli_mirror_context *run, const json_t *
         }
         for (const struct config_resource *r = run->mirror; r < g->resource + g->resource_count; r++)
                 has_services |= r->kind != RESOURCE_MIRROR && r->kind != RESOURCE_ADDRESS;
+        for (size_t i = 0; i < c->group_count; i++)
+                has_services |= text_is_listed(g->name, c->group[i].after);
         fflush(stdout);
         if (replaced)
                 fputs("The replaced files have the writes since the failover or deletion, and are now quarantined; see 'haven mirror quarantined'.\n",
                       stderr);
         if (has_services && restarted)
-                fprintf(stderr, "The services of group %s were stopped during the restore.\n", g->name);
+                fprintf(stderr, "The services after mirror %s were stopped during the restore.\n",
+                        run->mirror->name);
         else if (has_services && restored > 0 && !run->arguments->given[OPTION_FORCE])
                 fprintf(stderr,
-                        "The services of group %s were not restarted. If one reads these files only at its start, repeat the command with --force.\n",
-                        g->name);
+                        "The services after mirror %s were not restarted. If one reads a file only at its start, restore that file again with --force.\n",
+                        run->mirror->name);
 }
 
 static void cli_mirror_restore(struct cli_mirror_context *run)

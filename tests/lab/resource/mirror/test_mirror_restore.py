@@ -67,16 +67,18 @@ def test_printed_remedy_restores_the_data_of_redis(cluster, saved_before):
     assert redis(s, "beta", "keys '*'") == ["later"]
 
 
-def test_deleted_file_interrupts_the_service_only_with_force(cluster):
-    s = Site(cluster, resources=REDIS)
+@pytest.mark.parametrize("before", ["", "}\ngroup cache {\n nodes = {alpha, beta}\n with = site\n after = site\n"],
+                         ids=["same group", "later group"])
+def test_deleted_file_interrupts_the_service_only_with_force(cluster, before):
+    s = Site(cluster, resources=before + REDIS)
     redis(s, "alpha", "set job 1")
     redis(s, "alpha", "save")
     s.mirror("alpha", "wait")
     redis(s, "alpha", "del job")
-    before = process_id(s, "alpha")
+    first = process_id(s, "alpha")
     s.sh("alpha", "rm index.html dump.rdb")
     done = s.mirror("alpha", "restore", WWW)
-    assert set(s.files("alpha")) == {"index.html", "dump.rdb"} and process_id(s, "alpha") == before
+    assert set(s.files("alpha")) == {"index.html", "dump.rdb"} and process_id(s, "alpha") == first
     assert "were not restarted" in done.stderr and "--force" in done.stderr
     s.mirror("alpha", "restore", "--force", WWW + "/dump.rdb")
     assert redis(s, "alpha", "keys '*'") == ["job"]
