@@ -6,6 +6,8 @@
 #define POLL_US 20000
 /* A client that is suspended, or a node that has stopped sending, must not keep the services stopped. */
 #define STALL_TIMEOUT_MS 60000
+/* The haven-core of an earlier release never answers. */
+#define ANSWER_TIMEOUT_MS 15000
 
 static atomic_bool taken;
 static _Atomic uint64_t request;
@@ -34,12 +36,16 @@ uint64_t pause_get_request(void)
 /* Returns MIRROR_SERVICES_CHANGING if the client has disconnected. */
 static struct mirror_pause_reply await_reply(struct mirror_request *r)
 {
-        for (; !request_is_cancelled(r); usleep(POLL_US)) {
+        for (int64_t until = mirror_now_ms() + ANSWER_TIMEOUT_MS; !request_is_cancelled(r); usleep(POLL_US)) {
                 struct mirror_pause_reply reply = request_get_node_state().desired.pause;
 
                 pause_record_progress();
                 if (reply.request == request && reply.services != MIRROR_SERVICES_CHANGING)
                         return reply;
+                if (reply.request != request && mirror_now_ms() >= until)
+                        return (struct mirror_pause_reply){
+                                .services = MIRROR_SERVICES_FAILED,
+                                .why = "havend does not answer; after an upgrade, run 'haven restart'"};
                 mirror_wake_main_thread(r->mirror); /* haven-core answers each status. */
         }
         return (struct mirror_pause_reply){.services = MIRROR_SERVICES_CHANGING};

@@ -72,18 +72,12 @@ static void assert_as_recorded(const char *name)
         assert_string_equal(find(name)->text, find(name)->recorded);
 }
 
-/* Loads the sample, and creates the resource on node `self`. */
-static void begin(int self, enum instance_role role)
+static void load_sample(const char *path)
 {
-        static const struct engine_note_store store = {
-                .put = put, .get = get, .is_propagating = is_propagating, .is_synced = is_synced};
-        static struct config_node nodes[] = {{.name = "alpha"}, {.name = "beta"}};
-        static char guard[sizeof(s.directory) + 16];
         char sample[4096] = "", *rest = sample;
-        struct resource *r;
 
         memset(notes, 0, sizeof(notes));
-        assert_true(file_read(GOLDEN "/notes-1.txt", sample, sizeof(sample) - 1) > 0);
+        assert_true(file_read(path, sample, sizeof(sample) - 1) > 0);
         for (char *line; (line = strsep(&rest, "\n")) && line[0];) {
                 if (line[0] == '#')
                         continue;
@@ -91,6 +85,18 @@ static void begin(int self, enum instance_role role)
                 put(NULL, name, line);
                 text_copy(find(name)->recorded, CRM_TEXT_SIZE, line);
         }
+}
+
+/* Loads the sample, and creates the resource on node `self`. */
+static void begin(int self, enum instance_role role)
+{
+        static const struct engine_note_store store = {
+                .put = put, .get = get, .is_propagating = is_propagating, .is_synced = is_synced};
+        static struct config_node nodes[] = {{.name = "alpha"}, {.name = "beta"}};
+        static char guard[sizeof(s.directory) + 16];
+        struct resource *r;
+
+        load_sample(GOLDEN "/notes-1.txt");
         stage_init(&s, false);
         s.config.node = nodes;
         s.config.node_count = s.group.node_count = 2;
@@ -248,6 +254,7 @@ static void test_notes_of_a_mirror_are_read_and_written(void **state)
         const char *text;
 
         begin(BETA, ROLE_STOPPED);
+        load_sample(GOLDEN "/mirror-notes-1.txt");
         text_copy(s.group.name, sizeof(s.group.name), "web");
         struct mirror_last_use last = mirror_last_use_find(&context.setup, &s.group, "/srv/www");
         assert_true(last.node == BETA && last.mirrored && last.epoch.term == 3 && last.epoch.n == 64);

@@ -10,6 +10,24 @@
 
 static char text[MIRROR_IPC_MESSAGE_MAX];
 
+static void pauses_and_databases_keep_their_format(void **state)
+{
+        static const char status
+                [] = "{\"role\":\"leads\",\"mark\":\"copy\",\"text\":\"\",\"pause\":3,\"database\":\"db\","
+                     "\"database_is_known\":true,\"database_on_primary\":true}",
+          desired[] =
+                  "{\"want\":\"lead\",\"epoch\":\"1.64\",\"owner\":\"\",\"pause\":3,\"services\":\"failed\",\"pause_error\":\"why\"}";
+        static struct mirror_status s;
+        struct mirror_desired_state w;
+
+        assert_true(mirror_status_decode(status, sizeof(status) - 1, &s));
+        assert_true(s.pause == 3 && s.database.is_known && s.database.on_primary);
+        assert_string_equal(s.database.text, "db");
+        assert_true(mirror_desired_state_decode(desired, sizeof(desired) - 1, &w));
+        assert_true(w.pause.request == 3 && w.pause.services == MIRROR_SERVICES_FAILED);
+        assert_string_equal(w.pause.why, "why");
+}
+
 static void what_is_said_is_heard(void **state)
 {
         struct mirror_settings s = {.cluster = "shop",
@@ -94,6 +112,7 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test(what_is_said_is_heard),
+                cmocka_unit_test(pauses_and_databases_keep_their_format),
                 cmocka_unit_test(anything_else_is_refused),
         };
 

@@ -454,6 +454,9 @@ static void requests_for_the_quarantine_keep_their_format(void **state)
         assert_non_null(
                 strstr(serve_sample("{\"operation\": \"restore-quarantined\", \"force\": true}", "[]"),
                        "no node is the primary"));
+        assert_non_null(strstr(
+                serve_sample("{\"operation\": \"replace\", \"force\": true, \"quarantined\": true}", "[]"),
+                "no node is the primary"));
 
         assert_string_equal(serve_sample("{\"operation\": \"discard\", \"entries\": [{\"id\": \"" QUARANTINE
                                          "/f\"}]}",
