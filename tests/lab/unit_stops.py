@@ -41,7 +41,7 @@ class WaitingCommits:
 
     def assert_all_fail(self):
         self.wait_for(lambda: not self.process.alive(), 120, self.process.output, 0.2)
-        assert self.process.output().split() == ["sent"] + ["failed"] * CLIENTS
+        assert self.process.output().split() == ["sent"] + ["failed"] * CLIENTS, self.process.output()
 
 
 @contextlib.contextmanager

@@ -125,7 +125,8 @@ static bool is_server_running_outside(struct data_context *d)
 static bool record_outside_run(struct data_context *d)
 {
         const struct data_persistent_state *p = &d->persistent;
-        bool was_last_primary = epoch_compare(p->led, p->epoch) >= 0;
+        /* The marker can already have the epoch of the next promotion. */
+        bool was_last_primary = p->sole_copy || epoch_compare(p->led, p->epoch) >= 0;
 
         if ((!was_last_primary && !p->unproven && !data_replacement_invalidate(d)) ||
             maria_mark_outside_run(&d->settings) != 0)
