@@ -80,7 +80,7 @@ CHECKS = {
     "interface": "device = front",
     "ldap": SILENT,
     "load": "percent = 1000",
-    "mirror": "path = /mnt",
+    "mirror": "address = 127.0.0.1  path = /mnt",
     "mysql": SILENT + "  user = nobody",
     "pop3": SILENT,
     "postgresql": SILENT + "  user = nobody",
