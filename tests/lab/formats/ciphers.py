@@ -55,7 +55,8 @@ def read_messages(stream, key):
     while head := stream.read(4):
         sealed = stream.read(int.from_bytes(head, "big"))
         plain, expanded = buffer(len(sealed) - 17), buffer(65536)
-        assert sodium.crypto_secretstream_xchacha20poly1305_pull(state, plain, None, None, sealed, length(len(sealed)), None, length(0)) == 0
+        pull = sodium.crypto_secretstream_xchacha20poly1305_pull
+        assert pull(state, plain, None, None, sealed, length(len(sealed)), None, length(0)) == 0
         frame = plain.raw[1:]
         if plain.raw[0] == 1:
             frame = expanded[:zstd.ZSTD_decompress(expanded, ctypes.c_size_t(65536), frame, ctypes.c_size_t(len(frame)))]

@@ -111,7 +111,8 @@ def save_helper_messages(calls):
     save("tcp-helper", "The input of haven-tcp on alpha, which keeps a connection after a switchover, and its first report.",
          [("setup", b"".join(received(calls, "haven-tcp", 0))), ("state", received(calls, "haven-tcp", 3)[-1]),
           ("report", sent(calls, "haven-tcp", 3)[0])])
-    save("alert-helper", "The input of haven-alert for 'haven test-alert chat'.", [("input", first(received(calls, "haven-alert", 0), b"test-alert"))])
+    save("alert-helper", "The input of haven-alert for 'haven test-alert chat'.",
+         [("input", first(received(calls, "haven-alert", 0), b"test-alert"))])
     requests = {json.loads(m)["command"]: m for m in received(calls, "haven-core") if m.startswith(b'{"command"') and m.count(b"\n") == 1}
     save("control-requests", "Requests of haven(8) on the control socket.", sorted(requests.items()))
 
@@ -123,8 +124,8 @@ def test_monitored_pair(lab, cluster):
     c.start(timeout=120)
     witness.wait_state("lab", "voter")
     c.move_when_fit("web", "alpha")
-    wait_for(lambda: c.machine("alpha").run(haven_program(), "-s", alpha.socket, "drill", "web", "--port", ECHO_PORT, check=False).returncode == 0,
-             120, "a drill", 2)
+    command = haven_program(), "-s", alpha.socket
+    wait_for(lambda: alpha.machine.run(*command, "drill", "web", "--port", ECHO_PORT, check=False).returncode == 0, 120, "a drill", 2)
     c.wait_group("web", "alpha")
     trace = Trace(alpha)
     restart(c, alpha)
@@ -138,7 +139,7 @@ def test_monitored_pair(lab, cluster):
         return b"tape is full" in pathlib.Path(alpha.state_dir, "watch").read_bytes()
     wait_for(trap_is_known, 60, "the trap is saved", 1)
 
-    job = c.machine("alpha").start("job", haven_program(), "-s", alpha.socket, "run", "--grace", "1s", "web", "--", "tail", "-f", "/dev/null")
+    job = alpha.machine.start("job", *command, "run", "--grace", "1s", "web", "--", "tail", "-f", "/dev/null")
     wait_for(lambda: c.machine("alpha").pids("tail"), 60, "the job runs")
     runs = os.stat(alpha.run_dir + "/runs")
     where = " %02x:%02x:%d " % (os.major(runs.st_dev), os.minor(runs.st_dev), runs.st_ino)
@@ -155,7 +156,8 @@ def test_monitored_pair(lab, cluster):
                  lambda: str(record_types(alpha.state_dir + "/watch")))
         state = {name: list(files(node.state_dir, "boot", "cluster", "watch", "events.log")) for name, node in c.nodes.items()}
         kept = list(files(alpha.run_dir, "kept-*", "started", "restart-times", "checks"))
-        wait_for(lambda: any(packet[0] == 5 for packet in sent(tracing.parse(trace.path), "haven-checker", 3)), 300, "an unchanged result", 15)
+        wait_for(lambda: any(packet[0] == 5 for packet in sent(tracing.parse(trace.path), "haven-checker", 3)),
+                 300, "an unchanged result", 15)
         calls = trace.end()
     status = alpha.status()
     c.configure("alpha", c.text.replace("port = 25", "port = 26"))
@@ -199,8 +201,8 @@ def test_mirror(cluster):
     for node in s.c.nodes.values():
         restart(s.c, node)
     s.wait_text("alpha", "was last up to date")
-    s.sh("alpha", "mkdir -m 750 ../new; cd ../new; echo hello >small; ln -s small link; yes | head -c 100000 >large; chmod 640 small large\n"
-                  "sync -f .; mv ../new ../www/new")
+    s.sh("alpha", "mkdir -m 750 ../new; cd ../new; echo hello >small; ln -s small link; yes | head -c 100000 >large; "
+                  "chmod 640 small large; sync -f .; mv ../new ../www/new")
     s.wait_alike("alpha")
     s.sh("alpha", "mv new/large new/renamed; rm index.html")
     s.wait_alike("alpha")
@@ -242,8 +244,9 @@ def test_superseded(lab):
     """Only DRBD sets the member, so a program calls the release's encoder."""
     source = pathlib.Path(json.loads(pathlib.Path(build(), "meson-info/meson-info.json").read_bytes())["directories"]["source"])
     header = next(source.glob("src/**/database/protocol.h"))
-    run("cc", "-xc", "-", "-xnone", "-I", str(source / "src"), "-include", str(header), "-o", lab.directory + "/encode", "-Wl,--start-group",
-        *glob.glob(build() + "/src/**/*.a", recursive=True), "-Wl,--end-group", "-ljansson", "-lsodium", input="""#include <stdio.h>
+    libraries = "-Wl,--start-group", *glob.glob(build() + "/src/**/*.a", recursive=True), "-Wl,--end-group", "-ljansson", "-lsodium"
+    run("cc", "-xc", "-", "-xnone", "-I", str(source / "src"), "-include", str(header), "-o", lab.directory + "/encode", *libraries,
+        input="""#include <stdio.h>
         int main(void) {
                 static struct data_settings s = {.node = {{.name = "alpha"}, {.name = "beta"}}, .self = 1};
                 struct data_desired_state d = {.goal = DATA_GOAL_REPLICA, .epoch = {7, 129}, .set = 1, .order = 31, .superseded = true};
@@ -259,7 +262,8 @@ def test_mysql(lab):
     c.start(timeout=600)
     mysql_cluster.ask(c.machine("alpha"), "create event shop.purge on schedule every 1 day disable do select 1")
     directory = c.machine("beta").path(mysql_cluster.DATA)
-    wait_for(lambda: all(os.path.exists(directory + name) for name in ("/.haven/disabled-events", "/haven.mark")), 600, "the replica's marks", 1)
+    wait_for(lambda: all(os.path.exists(directory + name) for name in ("/.haven/disabled-events", "/haven.mark")),
+             600, "the replica's marks", 1)
     save("mysql-marks", "Files in the data directory of a MySQL replica, whose primary has the disabled event shop.purge.",
          files(directory, ".haven/group", ".haven/disabled-events"))
 
@@ -273,18 +277,21 @@ def test_mariadb_stream(lab):
     wait_for(lambda: ":3306" in machine.run("ss", "-Hltn").stdout, 30, receiver.output)
     machine.run(*tracing.command(path), *command, "send", "127.0.0.1", 3306, "/mnt/from", "/bin/echo", "the backup")
     (hello, stream), = tracing.connections(tracing.parse(path), b"\x1c\0\0\0\xff")
-    save("mariadb-stream", "A full copy of a data directory of 8192 bytes, with the secret 'secret'.", [("receiver", hello), ("sender", stream)])
+    save("mariadb-stream", "A full copy of a data directory of 8192 bytes, with the secret 'secret'.",
+         [("receiver", hello), ("sender", stream)])
 
 
 def test_redis_query(lab):
     machine = lab.add_node("alpha")
     machine.run("sh", "-ec", "mount -t tmpfs tmpfs /mnt; mkdir /mnt/primary /mnt/replica /mnt/orphan")
-    for port, (name, more) in enumerate({"primary": [], "replica": ["--replicaof", "127.0.0.1", 7000], "orphan": ["--replicaof", "127.0.0.1", 1]}.items()):
+    servers = {"primary": [], "replica": ["--replicaof", "127.0.0.1", 7000], "orphan": ["--replicaof", "127.0.0.1", 1]}
+    for port, (name, more) in enumerate(servers.items()):
         machine.start(name, "redis-server", "--port", 7000 + port, "--dir", "/mnt/" + name, "--unixsocket", "/mnt/%s/redis.sock" % name,
                       "--repl-diskless-sync-delay", 0, *more)
 
     def query(name):
-        return machine.run("env", "OCF_RESKEY_rundir=/mnt/" + name, built("haven-agent"), "replica", "heartbeat:redis", check=False).stdout.encode()
+        return machine.run("env", "OCF_RESKEY_rundir=/mnt/" + name, built("haven-agent"), "replica", "heartbeat:redis",
+                           check=False).stdout.encode()
     wait_for(lambda: query("replica").startswith(b"1 ") and query("orphan").startswith(b"0 "), 60, lambda: str(query("replica")), 0.5)
     machine.run("redis-cli", "-p", 7000, "set", "key", "value")
     machine.run("redis-cli", "-p", 7000, "shutdown", "nosave")
@@ -319,7 +326,8 @@ def test_disk_helper(lab, cluster):
     pid = c["alpha"].freeze()
     memory = memory_file(pid, "haven-disk")
     c["alpha"].thaw(pid)
-    save("disk-helper", "The memory that haven-core and haven-disk share on alpha, with a heartbeat link on the disk.", [("memory", memory)])
+    save("disk-helper", "The memory that haven-core and haven-disk share on alpha, with a heartbeat link on the disk.",
+         [("memory", memory)])
 
 
 def test_cloud_helper(lab, cluster):
@@ -346,7 +354,7 @@ def test_director(lab, cluster):
     c.wait_group("lb", "alpha")
     trace = Trace(c["alpha"])
     c.haven("drain", "10.77.0.202:80")
-    wait_for(lambda: sent(tracing.parse(trace.path), "haven-nft") or received(tracing.parse(trace.path), "haven-nft", 0), 60, "haven-nft runs", 1)
+    wait_for(lambda: b"\nend\n" in b"".join(received(tracing.parse(trace.path), "haven-nft", 0)), 60, "haven-nft runs", 1)
     save("director", "The input of haven-nft after 'haven drain 10.77.0.202:80', and the director's files in the run directory.",
          [("input", b"".join(received(trace.end(), "haven-nft", 0))), *files(c["alpha"].run_dir, "director.*")])
 

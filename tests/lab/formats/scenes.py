@@ -69,7 +69,7 @@ def administered_pair(cluster):
                 groups=[group_text("web", ["alpha", "beta"], ADDRESS, failback="manual", body="same = {/mnt/app}")])
     run(haven_program(), "keygen", c.key_path)
     for machine in c.machines():
-        machine.run("sh", "-ec", "mount -t tmpfs -o mode=755 tmpfs /mnt; cp -p %s /mnt/key; cp %s /mnt" % (c.key_path, c.config_path(machine.name)))
+        machine.run("sh", "-ec", "mount -t tmpfs -o mode=755 tmpfs /mnt; cp -p $0 $1 /mnt", c.key_path, c.config_path(machine.name))
     c.config_path = lambda name: "/mnt/haven.conf"
     c.machine("alpha").run("sh", "-ec", FILES)
     c.machine("beta").run("sh", "-ec", "mkdir /mnt/app; echo stray >/mnt/app/stray")
@@ -80,7 +80,8 @@ def administered_pair(cluster):
 
 def application_pair(servers):
     web = group_text("web", ["alpha", "beta"], ADDRESS, first="same = {/etc/app}\nservice app { }")
-    return servers(timing=NO_DEATH, prepare=APPLICATION, groups=[web], units={"app": "[Service]\nExecStart=/usr/bin/python3 -m http.server 80\n"})
+    return servers(timing=NO_DEATH, prepare=APPLICATION, groups=[web],
+                   units={"app": "[Service]\nExecStart=/usr/bin/python3 -m http.server 80\n"})
 
 
 def connect(machine, address, port):

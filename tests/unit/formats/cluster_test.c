@@ -94,6 +94,7 @@ static void check_shared_state(const char *sample, uint32_t version)
 static void test_shared_state(void **state)
 {
         check_shared_state("22ef7ed/shared-state.txt", 3);
+        check_shared_state("780f060/shared-state.txt", 7);
         check_shared_state("4301bd2a/shared-state.txt", 8);
 }
 

@@ -51,6 +51,22 @@ void engine_keep_connections(struct engine *e, int group, span time)
         keeps_for = time;
 }
 
+struct mac address_interface_mac(const struct address *a)
+{
+        return (struct mac){{0x36, 0x84, 0xc8, 0xdf, 0xd2, 0xb5}};
+}
+struct ip vip_host_address_on_interface(const struct address *a)
+{
+        struct ip ip;
+
+        assert_int_equal(ip_parse("10.77.0.1", &ip), 0);
+        return ip;
+}
+void monitoring_schedule_save(struct monitoring *mon)
+{
+        fail_msg("the alert state has changed");
+}
+
 static void fail_on_error(void *user, const char *file, int line, const char *text)
 {
         fail_msg("%s:%d: %s", file, line, text);
@@ -172,6 +188,7 @@ static void test_addresses_of_the_new_owner(void **state)
         assert_string_equal(get_note(&alpha, "ip", address, BETA), "10.77.0.2");
         assert_true(get_mac(&alpha, address, BETA, &mac));
         assert_memory_equal(mac.bytes, "\xfe\x8f\x26\x75\x07\x15", sizeof(mac.bytes));
+        publish_addresses(&alpha, address, NULL); /* alpha's own notes are there already */
 }
 
 static void test_watched_services(void **state)
