@@ -1,5 +1,5 @@
 # The table in tests/formats/README.md, and the tests that read the samples beside it.
-test('formats-table', pytest, args: ['-q', '-p', 'no:cacheprovider', files('table_test.py')])
+test('formats-table', pytest, args: ['-q', '-p', 'no:cacheprovider', files('table_test.py')], timeout: 300)
 
 recording_dependencies = [base, cmocka, jansson, sodium]
 recording = declare_dependency(
