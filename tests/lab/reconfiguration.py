@@ -82,6 +82,8 @@ def exercise(c, resource):
     one, two = NEIGHBORS
     section = resource.section % ""
     trial.apply([one])
+    if not resource.everywhere and c.owner("trial") != "alpha":
+        c.move_when_fit("trial", "alpha")  # A database has its data there.
     trial.apply([section, one])
     for change in resource.changes:
         section = resource.section % change
