@@ -97,6 +97,8 @@ def test_the_rows_that_asynchronous_replication_loses_are_reported(pair, rows):
     """The negative control of the previous test."""
     owner, other = pair.roles()
     rows.check()
+    for g in pair.guests.values():  # DRBD refuses protocol A together with haven's fencing policy.
+        g.run("drbdadm disk-options --fencing=dont-care files")
     pair.guests[owner].run("drbdadm net-options --protocol=A files")
     wait_for(lambda: all(" A r" in g.run("cat /proc/drbd").stdout for g in pair.guests.values()), 30, pair.story, 0.5)
     rows.wait_more(pair.story)
@@ -108,7 +110,7 @@ def test_the_rows_that_asynchronous_replication_loses_are_reported(pair, rows):
         rows.check()
 
     rows.acks.clear()
-    pair.guests[other].run("drbdadm adjust files")
+    pair.guests[other].run("drbdadm net-options --protocol=C files; drbdadm adjust files")
     pair.guests[owner].boot()
     pair.start(owner)
     pair.wait_in_step(other)
