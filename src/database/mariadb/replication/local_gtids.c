@@ -6,7 +6,6 @@
  *                                             from after the sequence number BASE up to SEQUENCE. */
 #include "database/mariadb/replication/local_gtids.h"
 
-#include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -240,11 +239,12 @@ char *maria_local_gtids_strip_history(const char *history)
 
 bool maria_local_gtids_strip_position(struct gtid_set *position, const char *history, const char *kept)
 {
-        auto_free char *stripped = maria_local_gtids_strip_history(history);
+        char *stripped = maria_local_gtids_strip_history(history);
         struct gtid_set highest, result = {0};
         bool changed = false;
 
         gtid_set_parse(stripped, &highest);
+        free(stripped);
         for (uint8_t i = 0; i < position->count; i++) {
                 struct gtid g = position->entry[i];
 
