@@ -155,6 +155,7 @@ fi
 %systemd_postun_with_restart haven-witness.service
 
 %files
+%{_sbindir}/haven-replay-binlog
 %{_sbindir}/havend
 %{_libexecdir}/haven/haven-*
 %exclude %{_libexecdir}/haven/haven-join
