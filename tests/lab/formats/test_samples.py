@@ -63,7 +63,9 @@ def test_administration_requests_get_their_responses(cluster):
             client = ciphers.AdminClient(connection, ciphers.admin_secret(ciphers.read_key(c.key_path)))
             messages = [data for _, data in recordings.load(sample)]
             for request, response in zip(messages[::2], messages[1::2]):
-                assert_included(json.loads(response), client.ask(request))
+                actual = client.ask(request)
+                assert "error" not in actual, request
+                assert_included(json.loads(response), actual)
             connection.shutdown(socket.SHUT_RDWR)
     listing = beta.run("sh", "-ec", "cd /mnt/app; stat -c '%N %a' *; cat link $0/replaced/*/mnt/app/stray", c["beta"].state_dir)
     assert listing.stdout == "'conf.d' 755\n'link' -> 'main.conf' 777\n'main.conf' 640\nworkers 4\nstray\n"

@@ -52,12 +52,13 @@ static void test_cloud_helper(void **state)
 
 static void test_disk_helper(void **state)
 {
-        const struct disk_shared_memory *m =
-                recording_get_struct("4301bd2a/disk-helper.txt", "memory", sizeof(*m));
+        static struct disk_shared_memory aligned;
+        struct disk_shared_memory *m = &aligned;
         const uint8_t *packet;
         uint64_t number;
         size_t n;
 
+        memcpy(m, recording_get_struct("4301bd2a/disk-helper.txt", "memory", sizeof(*m)), sizeof(*m));
         assert_string_equal(m->header.cluster, "lab");
         assert_true(m->header.node_count == 2 && m->header.made == 0x6b3a4267 && m->direct &&
                     !m->block_device);

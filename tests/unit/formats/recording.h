@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-/* The bytes are followed by a NUL, are aligned for any struct, and stay valid until the program exits. */
+/* The bytes are followed by a NUL, are aligned as by malloc(), and stay valid until the program exits. */
 struct recording {
         union {
                 const uint8_t *bytes;
