@@ -112,7 +112,7 @@ static const struct scenario *const scenario_tables[] = {
         scenarios_replica_modes,    scenarios_group_policies, scenarios_detach,
         scenarios_maintenance,      scenarios_migration,      scenarios_freeze,
         scenarios_mirrors,          scenarios_recovery,       scenarios_forced_quorum,
-        scenarios_planned};
+        scenarios_planned,          scenarios_owner_history};
 
 static struct world_config config_with_defaults(const struct scenario *what, uint64_t seed, FILE *trace)
 {

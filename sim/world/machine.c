@@ -60,6 +60,7 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
         *group = (struct cluster_group){.node_count = c->nodes,
                                         .everywhere = variant_runs_everywhere(c, file, g)};
         group->exclusive_data = c->exclusive_data && !group->everywhere;
+        group->promotable = c->promotable;
         group->replicated = g < c->replicated;
         group->sync_replicas_max = group->replicated && c->one_sync_replica;
         group->freeze_timeout = group->exclusive_data || group->everywhere ? SPAN_ZERO : c->freeze_timeout;

@@ -73,6 +73,7 @@ struct world_config {
         /* The groups have data that only one node may use at a time, so a failover needs proof that the owner
          * has stopped. */
         bool exclusive_data;
+        bool promotable; /* the groups have a promotable resource; its instances are not simulated */
         /* The number of groups, starting with group0, whose data is replicated to every node
          * (database.h). Cannot be combined with `exclusive_data`. */
         uint8_t replicated;

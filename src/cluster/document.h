@@ -91,6 +91,14 @@ struct last_sync_set {
         uint64_t set; /* 0: there is no record */
 };
 
+/* Where a promotable resource can have been the primary last (rule 54, groups/owner_history.h). */
+struct owner_history {
+        /* The assignment that this record describes. A leader of an earlier release does not update it. */
+        struct epoch epoch;
+        struct epoch last_run; /* the last epoch in which the group has completed a start */
+        uint64_t owners;       /* bit i: node i was the owner in that epoch or a later one */
+};
+
 /* The replicated state's entry for one group or lock. */
 struct assignment {
         uint32_t group; /* text_hash() of the group's name */
@@ -131,6 +139,7 @@ struct assignment {
         /* text_hash() of the resource that an operator must repair on `repair_node` (rule 51), or 0. */
         uint32_t repair;
         uint8_t repair_node;
+        struct owner_history history; /* only for a group with a promotable resource */
         /* If this entry is a lock (groups/lock.c), its name including LOCK_NAME_PREFIX; "" for a group. The
          * name is stored here because no configuration file contains it. */
         char lock[DOCUMENT_NAME_SIZE];

@@ -161,6 +161,12 @@ static void decode_group_field(enum group_field tag, struct reader *r, struct as
                 a->repair = reader_get_u32(r);
                 fail_unless(r, a->repair != 0);
                 break;
+        case GROUP_FIELD_OWNER_HISTORY:
+                a->history.epoch = epoch_get(r);
+                a->history.last_run = epoch_get(r);
+                a->history.owners = reader_get_u64(r);
+                fail_unless(r, a->history.owners != 0);
+                break;
         case GROUP_FIELD_COUNT: break;
         }
 }

@@ -50,6 +50,16 @@ static void put_unconfirmed_stops(struct writer *w, const struct assignment *a)
         writer_end_part(w, content);
 }
 
+static void put_owner_history(struct writer *w, const struct owner_history *history)
+{
+        uint8_t *content = writer_begin_field(w, GROUP_FIELD_OWNER_HISTORY);
+
+        epoch_put(w, history->epoch);
+        epoch_put(w, history->last_run);
+        writer_put_u64(w, history->owners);
+        writer_end_part(w, content);
+}
+
 static void put_group_fields(struct writer *w, const struct assignment *a)
 {
         uint8_t *content;
@@ -119,6 +129,8 @@ static void put_group_fields(struct writer *w, const struct assignment *a)
                 writer_put_u32(w, a->repair);
                 writer_end_part(w, content);
         }
+        if (a->history.owners)
+                put_owner_history(w, &a->history);
 }
 
 static void put_groups(struct writer *w, const struct document *d)

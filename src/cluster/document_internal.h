@@ -64,6 +64,7 @@ enum group_field {
         GROUP_FIELD_FILES_IN_DOUBT, /* a flag without content */
         GROUP_FIELD_LAST_SYNC_SET,  /* node u8, version, voters u64, set u64 */
         GROUP_FIELD_REPAIR,         /* node u8, resource u32 */
+        GROUP_FIELD_OWNER_HISTORY,  /* epoch, epoch of the last run, mask u64 of the owners */
         GROUP_FIELD_COUNT
 };
 

@@ -5,7 +5,7 @@ cluster_sources = files(
   'consensus/membership.c', 'consensus/persistence.c', 'consensus/receive.c', 'consensus/send.c', 'consensus/shutdown.c',
   'consensus/voters.c', 'freeze/freeze.c', 'freeze/handback.c', 'freeze/park.c', 'groups/detach.c',
   'groups/everywhere.c', 'groups/keep.c', 'groups/failure_policy.c', 'groups/instances.c', 'groups/lock.c', 'groups/maintenance.c',
-  'groups/migration.c', 'groups/ownership.c', 'groups/ownership_event.c',
+  'groups/migration.c', 'groups/owner_history.c', 'groups/ownership.c', 'groups/ownership_event.c',
   'groups/remedy.c', 'groups/reports.c', 'groups/restart_with.c', 'groups/start_order.c', 'groups/unconfigured.c', 'placement/assignment.c',
   'placement/early_probe.c', 'placement/eligibility.c',
   'placement/leader_decisions.c', 'placement/placement.c', 'placement/planned.c', 'placement/retry.c', 'placement/what_if.c',

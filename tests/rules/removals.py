@@ -609,6 +609,8 @@ REMOVALS = [
     ("move: a failed promotion is not recorded", "V13", "src/cluster/groups/ownership_event.c", "t->start_failed = was_trial;", "",
      "move-promotion-fails"),
     ("mirror: a former primary does not wait for its peer", "M33", MP, "unheard >= 0 &&", "false &&", "mirror-former-primary-waits"),
+    ("an owner counts only after its start", 54, G, "        owner_history_record_assignments(c);\n", "", "owners-unfinished-start"),
+    ("the owners of an outdated state count", 54, "src/cluster/consensus/leader.c", "owner_history_forget(c);", "", "owners-fence-arbiter"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.

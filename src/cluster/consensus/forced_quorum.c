@@ -7,6 +7,7 @@
 
 #include "base/text.h"
 #include "cluster/append.h"
+#include "cluster/groups/owner_history.h"
 #include "cluster/placement/retry.h"
 
 static uint8_t first_node(uint64_t nodes)
@@ -76,6 +77,7 @@ static bool may_force_quorum(const struct cluster *c)
 static void doubt_all_copies(struct cluster *c)
 {
         replication_clear_sync_sets(c);
+        owner_history_forget(c);
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 struct assignment *a = document_find_group(&c->state.document, c->settings->group[g].id);
                 if (a && c->settings->group[g].mirrors)

@@ -4,6 +4,7 @@
  * leases and its replicated state. */
 #include "cluster/cluster_internal.h"
 #include "cluster/freeze/freeze.h"
+#include "cluster/groups/owner_history.h"
 
 #include <assert.h>
 #include <string.h>
@@ -231,8 +232,10 @@ void leader_start_term(struct cluster *c)
         c->quorum_logged = true;
         c->commit_after =
                 version_equal(c->committed.version, d->version) ? INSTANT_LONG_AGO : c->failover_after;
-        if (!c->has_newest_state)
+        if (!c->has_newest_state) {
                 replication_clear_sync_sets(c);
+                owner_history_forget(c);
+        }
         membership_record_members(c);
         d->version = (struct version){.term = c->state.term, .author = c->settings->self, .n = 1};
         membership_init_timing(c);

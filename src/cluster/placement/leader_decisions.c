@@ -4,6 +4,7 @@
  * stored it. The exception is leader_resolve_split_before_commit(). assignment.c carries out the changes. */
 #include "cluster/cluster_internal.h"
 #include "cluster/freeze/freeze.h"
+#include "cluster/groups/owner_history.h"
 #include "cluster/groups/policies.h"
 #include "cluster/placement/assignment_internal.h"
 #include "cluster/placement/planned.h"
@@ -382,6 +383,7 @@ void leader_make_decisions(struct cluster *c)
                         leader_resolve_split_before_commit(c);
                 return;
         }
+        owner_history_record_runs(c);
         leader_update_members(c);
         detach_update_as_leader(c);
         fencing_assume_active_after_commit(c);
@@ -397,6 +399,7 @@ void leader_make_decisions(struct cluster *c)
         bool listens = instant_before(c->now, c->listen_until) && arbiter_is_split_brain_possible(c);
         if (!c->state.document.maintenance && !listens)
                 update_assignments(c);
+        owner_history_record_assignments(c);
         /* Locks are also granted during maintenance, because programs keep running. */
         locks_update_as_leader(c);
         if (!c->edited)

@@ -1,5 +1,6 @@
 #include "cluster/document.h"
 
+#include "cluster/groups/owner_history.h"
 #include "cluster/message.h"
 #include "sample.h"
 
@@ -274,6 +275,26 @@ static void files_in_doubt_match_their_sample(void **state)
         assert_true(sample_documents_equal(&d, &back));
 }
 
+static void owner_history_matches_its_sample(void **state)
+{
+        static const uint8_t recorded[] = {15, 0, 24, 0, 0, 0, 5, 0, 0, 1, 2, 0, 0, 0,
+                                           4,  0, 0,  0, 9, 0, 0, 0, 0, 0, 0, 0, 6};
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        d.group[1].epoch = (struct epoch){5, 0x102};
+        d.group[1].history = (struct owner_history){.epoch = {5, 0x102}, .last_run = {4, 9}, .owners = 6};
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        assert_non_null(memmem(bytes, n, recorded, sizeof(recorded)));
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_true(sample_documents_equal(&d, &back));
+        assert_int_equal(owner_history_recent_owners(&back.group[1]), 6);
+        /* A leader of an earlier release passes the record on unchanged with its own assignments. */
+        back.group[1].epoch.term++;
+        assert_true(owner_history_recent_owners(&back.group[1]) == OWNER_HISTORY_UNKNOWN);
+}
+
 static void last_sync_set_and_repair_match_their_sample(void **state)
 {
         static const uint8_t recorded[] = {13, 0, 26, 1, 0, 0, 0, 5, 2, 0, 0,  0, 9, 0, 0,   0,   0,   0,  0,
@@ -438,6 +459,7 @@ int main(void)
                 cmocka_unit_test(migration_matches_its_sample),
                 cmocka_unit_test(data_choice_matches_its_sample),
                 cmocka_unit_test(files_in_doubt_match_their_sample),
+                cmocka_unit_test(owner_history_matches_its_sample),
                 cmocka_unit_test(last_sync_set_and_repair_match_their_sample),
                 cmocka_unit_test(detached_node_matches_its_sample),
                 cmocka_unit_test(too_many_unknown_fields_are_refused),

@@ -128,7 +128,8 @@ void sample_largest_document(struct document *ret_document)
                 a->from = a->move_target = 0;
                 a->admin = GROUP_DISABLED;
                 a->maintenance.on = a->files_in_doubt = true;
-                /* A lock has neither of the next two fields, and its name takes fewer bytes. */
+                /* A lock has neither of the next two fields, and its name takes fewer bytes. So does the
+                 * history of a promotable resource, whose group has no synchronous set. */
                 a->last_known.set = 1;
                 a->repair = 1;
                 a->migration.epoch.n = a->data_choice.n = 1;
@@ -151,7 +152,9 @@ static bool assignments_equal(const struct assignment *a, const struct assignmen
             a->move_target != b->move_target || a->failed != b->failed || a->run_mode != b->run_mode ||
             a->sync_set != b->sync_set || a->serial != b->serial || a->initial_data != b->initial_data ||
             a->unconfirmed_count != b->unconfirmed_count || strcmp(a->lock, b->lock) != 0 ||
-            !epoch_equal(a->data_choice, b->data_choice) || a->files_in_doubt != b->files_in_doubt)
+            !epoch_equal(a->data_choice, b->data_choice) || a->files_in_doubt != b->files_in_doubt ||
+            a->history.owners != b->history.owners || !epoch_equal(a->history.epoch, b->history.epoch) ||
+            !epoch_equal(a->history.last_run, b->history.last_run))
                 return false;
         if (a->from != NODE_NONE && !epoch_equal(a->from_epoch, b->from_epoch))
                 return false;
