@@ -196,6 +196,20 @@ or has not been promoted within 60s.
 
 A failover loses the writes that the replica has not received, unless the agent sets up synchronous replication.
 
+## Starting without a primary
+
+An instance that has been restarted, or that was cut off while another instance became the primary, might lack acknowledged writes. If no
+replica of the last primary has kept running, haven therefore promotes the last primary again, whatever the order of the nodes. A failback
+follows as an ordinary switchover. There are three exceptions:
+
+- A replica that has the last write of a cleanly demoted primary may be promoted instead.
+- Another instance is promoted if the last primary is a Redis server that has lost its data.
+- heartbeat:mariadb chooses among the running instances by their transactions.
+
+The group waits while the last primary cannot start, and while a node is offline that might have had the last primary. haven knows these
+nodes from the other nodes or the arbiter. After a forced quorum, or a boot alone with *arbiter fence*, it waits for all nodes of the group.
+To continue with the data on _NODE_, run *haven move* _GROUP_ _NODE_ *--accept-loss*. The other instances then copy that data.
+
 # PACEMAKER COMMANDS
 
 Pacemaker need not be installed. haven provides crm_master, crm_attribute, attrd_updater, crm_node, crm_mon and crm_resource in the private

@@ -288,8 +288,9 @@ static bool explain_not_ready(const struct cluster *c, uint8_t g, struct state_r
         bool storage =
                 !c->ownership[g].files_missing && c->ownership[g].not_ready && fencing_awaits_unfencing(c, g);
         const char *before =
-                c->ownership[g].files_missing ? "waiting for files on "
-                : storage                     ? "waiting for access to the storage on "
+                c->ownership[g].files_missing
+                        ? (group->promotable ? "waiting for current data on " : "waiting for files on ")
+                : storage ? "waiting for access to the storage on "
                 : c->settings->unfencing && group->exclusive_data
                         ? "waiting for the network, or for access to the storage, on "
                         : "waiting for a network carrier, an interface or the node's own address on ";

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
+#include "cluster/groups/owner_history.h"
 #include "config/node_overrides.h"
 #include "config/output/secret.h"
 #include "daemon/core/config/admin.h"
@@ -257,6 +258,21 @@ static bool are_files_in_doubt(void *user, const char *group)
         return a && a->files_in_doubt;
 }
 
+static struct engine_owner_history get_owner_history(void *user, const char *group)
+{
+        const struct core *core = user;
+        const struct assignment *a =
+                document_find_group_const(cluster_document(core->cluster), text_hash(group));
+
+        if (!a)
+                return (struct engine_owner_history){.is_known = true};
+        uint64_t owners = owner_history_recent_owners(a);
+        return (struct engine_owner_history){
+                .is_known = owners != OWNER_HISTORY_UNKNOWN,
+                .recent_owners = owners,
+                .last_run = {.term = a->history.last_run.term, .n = a->history.last_run.n}};
+}
+
 static bool awaits_repair(void *user, const char *group, const char *resource)
 {
         const struct core *core = user;
@@ -366,6 +382,7 @@ static int open_modules(struct core *core)
                 .is_offline = is_node_offline,
                 .is_cut_off = is_cut_off,
                 .are_files_in_doubt = are_files_in_doubt,
+                .get_owner_history = get_owner_history,
                 .awaits_repair = awaits_repair,
                 .should_hold = should_hold,
                 .is_heartbeat_overdue = is_heartbeat_overdue,

@@ -8,14 +8,17 @@
 #include "base/child/sandbox.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/net/socket.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/agent/helper.h"
 
+#include <errno.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define CLIENT_TIMEOUT span_s(15)
@@ -136,6 +139,9 @@ static void ask_redis(void)
         if (access(socket, F_OK) == -1 && !get_parameter("socket_name", NULL) && strstr(client, "valkey"))
                 text_format(socket, sizeof(socket), "%s/valkey.sock",
                             get_parameter("rundir", "/var/run/valkey"));
+        auto_close int connection = socket_connect_unix(socket, SOCK_STREAM, span_s(1));
+        if (connection == -ENOENT || connection == -ECONNREFUSED)
+                agent_fail(AGENT_NOT_RUNNING, "no server listens at %s", socket);
         if (!run_client((char *[]){(char *)client, "-s", socket, "info", NULL}, 0) ||
             field_equals("role", ""))
                 fail_with_output();
@@ -152,6 +158,8 @@ static void ask_redis(void)
         if (field_equals("role", "slave") && !never_linked &&
             get_number("master_link_down_since_seconds") < 86400)
                 puts(AGENT_HAS_COPY);
+        else if (field_equals("loading", "1"))
+                puts(AGENT_LOADING);
 }
 
 /* --- PostgreSQL --- */

@@ -2,6 +2,7 @@
 #pragma once
 
 #define AGENT_HAS_COPY "has-copy"
+#define AGENT_LOADING  "loading"
 
 /* The role of the server. QUERY_DEMOTED asks for the last position that it wrote as the primary. */
 enum replication_query { QUERY_REPLICA, QUERY_PRIMARY, QUERY_DEMOTED };
@@ -12,5 +13,6 @@ enum replication_query { QUERY_REPLICA, QUERY_PRIMARY, QUERY_DEMOTED };
  * REPLICATING is 1 if the server receives and applies a primary's changes; otherwise REASON says why not.
  * EMPTY is 1 if the server has no data and has never received any. HISTORY and OFFSET are the position that a
  * primary has written, or that a replica has applied. The line AGENT_HAS_COPY follows if a Redis replica has
- * copied a primary's data since its start. */
+ * copied a primary's data since its start, and AGENT_LOADING while it reads what might be such a copy. If no
+ * Redis server listens, the exit status is AGENT_NOT_RUNNING. */
 void agent_print_replication(const char *agent, enum replication_query query);

@@ -29,6 +29,13 @@ struct engine_epoch {
         uint32_t n;
 };
 
+/* What the replicated state records about a group with a promotable resource (rule 54). */
+struct engine_owner_history {
+        bool is_known;                /* If not, `recent_owners` has all nodes. */
+        uint64_t recent_owners;       /* The mask of the nodes that can have had the last primary. */
+        struct engine_epoch last_run; /* The last epoch in which the group has completed a start. */
+};
+
 enum engine_report_type {
         ENGINE_WARM_STARTED, /* The resources with `warm = yes` are running. */
         /* The group is still starting, but clients may already reach a program without `resumable = yes`. */
@@ -140,6 +147,7 @@ struct engine_setup {
         bool (*is_cut_off)(void *user, const char *group, int node);
         /* Returns true if nodes that were declared off might have newer files of the group. May be NULL. */
         bool (*are_files_in_doubt)(void *user, const char *group);
+        struct engine_owner_history (*get_owner_history)(void *user, const char *group); /* May be NULL. */
         /* Returns true if an operator has been asked to repair the resource (rule 51). May be NULL. */
         bool (*awaits_repair)(void *user, const char *group, const char *resource);
         /* Returns true if a failed group with storage should stay on this node (rule 52). May be NULL. */

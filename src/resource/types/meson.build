@@ -11,7 +11,7 @@ resource_types = {
   'mirror': ['eligibility.c', 'last_use.c', 'mirror.c', 'skipped_database.c', 'switchover.c'],
   'nfs': ['nfs.c'],
   'ocf': ['crm_tools.c', 'final_stop.c', 'ocf.c', 'ocf_metadata.c', 'ocf_notify.c', 'ocf_probe.c', 'promotable.c',
-          'promotable_instance.c', 'promotable_replication.c', 'promotion.c', 'storage_health.c'],
+          'last_primary.c', 'promotable_instance.c', 'promotable_replication.c', 'promotion.c', 'storage_health.c'],
   'process': ['process.c'],
   'realserver': ['realserver.c'],
   'script': ['script.c'],

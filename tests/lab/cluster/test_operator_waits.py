@@ -20,6 +20,7 @@ ELSEWHERE = {
     "data-in-doubt": "quorum/test_lost_majority.py::test_outdated_primary_needs_accept_loss",
     "repair-required": "resource/test_disk_repair.py::test_repair_is_undisturbed_by_restarts_of_havend",
     "waiting-for-files": "resource/mirror/test_mirror.py::test_a_person_says_that_old_files_will_do",
+    "instance-not-promotable": "resource/test_promotable_last_primary.py::test_instance_that_boots_alone_waits_for_the_last_primary",
     "mirror-diverged": "resource/mirror/test_mirror_placement.py::test_diverged_files_stay_until_an_operator_decides",
 }
 

@@ -21,7 +21,8 @@ TRACKING_TIME = 2  # for the other nodes to learn of a connection
 NOTIFICATION_TIME = 10  # from the end of a short incident until haven reports it
 TICK = 0.5
 # The states in which haven may wait for an operator after all faults have ended and all commands have been undone.
-OPERATOR_CODES = {"release-unconfirmed", "waiting-for-latest-data", "data-in-doubt", "waiting-for-files", "mirror-diverged"}
+OPERATOR_CODES = {"release-unconfirmed", "waiting-for-latest-data", "data-in-doubt", "waiting-for-files", "mirror-diverged",
+                  "instance-not-promotable"}
 
 
 class Violation(Exception):

@@ -1,5 +1,6 @@
 """A pair with a promotable OCF agent, and a check that its switchovers lose no acknowledged write."""
 import os
+import shutil
 
 import pytest
 
@@ -54,6 +55,29 @@ table inet lab {
 END
 """
 THROTTLE = "tc qdisc add dev front root handle 1: htb; tc class add dev front parent 1: classid 1:10 htb rate 100kbit quantum 1500"
+needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="Redis is not installed")
+PAIR = ("alpha", "beta")
+ADDRESS = "address %s/24 { device = front }" % VIP
+GROUP = "group db {\n nodes = {alpha, beta}\n failback = manual\n %%s\n %s\n}\n" % ADDRESS
+REDIS = "ocf it { agent = heartbeat:redis  promotable = yes  config = /var/redis.conf }"
+# Without the delay of a full copy, a replica copies a restarted server at once.
+REDIS_SETUP = HOSTS + ("install -d -o redis /var/redis; printf 'bind 0.0.0.0\\nrequirepass secret\\nmasterauth secret\\ndir /var/redis\\n"
+                       "save \"\"\\nrepl-diskless-sync-delay 0\\n' >/var/redis.conf\n")
+REDIS_CLI = "REDISCLI_AUTH=secret redis-cli "
+# As with pgsqlms, a demoted primary keeps the score 1001. /run/calls has each action, its interval, and whether the address is up.
+AGENT = """#!/bin/sh
+[ $1 = meta-data ] && exec echo '<resource-agent name="pair"><parameters/><actions><action name="monitor" interval="1h"/>
+<action name="monitor" role="Promoted" interval="50m"/></actions></resource-agent>'
+cd /run
+echo $1 $OCF_RESKEY_CRM_meta_interval $(ip -o address show to %s | wc -l) >>calls
+case $1 in
+start) setsid sleep 3600 >/dev/null 2>&1 </dev/null & echo $! >pid; rm -f primary; crm_master -l reboot -v 1000 ;;
+stop) kill $(cat pid); rm -f pid primary ;;
+promote) : >primary; crm_master -l reboot -v 1001 ;;
+demote) while [ -e hangs ]; do sleep 1; done; rm -f primary ;;
+monitor) grep -qs '^State:.[RSD]' /proc/$(cat pid || echo 0)/status || exit 7; [ ! -e primary ] || exit 8 ;;
+esac
+""" % VIP
 
 
 @pytest.fixture
@@ -78,6 +102,41 @@ def wait_replica(c, name, agent="it", text="replicating"):
         return resource(c[name], agent, "db")
     wait_for(lambda: shown()["state"] == "follows" and text in (None, shown()["text"]), 180, lambda: str(shown()))
     c.wait_status(lambda s: {"node": name, "code": "eligible"} in s["groups"][0]["eligibility"], name + " is eligible")
+
+
+def start_pair(start, settings="", address=ADDRESS):
+    c = start(GROUP.replace(ADDRESS, address) % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
+              "mkdir -p /var/ocf/resource.d/lab; cat >/var/ocf/resource.d/lab/pair <<'END'\n%sEND\n"
+              "chmod -R a+rx /var/ocf; ln -s /usr/lib/ocf/lib /var/ocf; ln -s /usr/lib/ocf/resource.d/heartbeat /var/ocf/resource.d\n"
+              "printf '[Service]\\nEnvironment=OCF_ROOT=/var/ocf\\n' >/etc/systemd/system/havend.service.d/ocf.conf\n"
+              "systemctl daemon-reload" % AGENT)
+    first = c.owner("db")
+    wait_replica(c, other(first), text=None)
+    return c, first, other(first)
+
+
+def calls(node, action):
+    return [line for line in node.sh("cat /run/calls").stdout.splitlines() if line.startswith(action)]
+
+
+def redis(node, command):
+    return node.sh(REDIS_CLI + command, check=False).stdout.strip()
+
+
+def read_keys(node):
+    return redis(node, "keys '*'")
+
+
+def fill(node, first, last):
+    redis(node, "eval \"for i = %d, %d do redis.call('set', i, i) end\" 0" % (first, last))
+
+
+def start_redis(start, settings="", prepare=""):
+    c = start(GROUP % REDIS.replace("}", settings + "}"), REDIS_SETUP + prepare)
+    first = c.owner("db")
+    wait_replica(c, other(first), text=None)
+    wait_for(lambda: "master_link_status:up" in redis(c[other(first)], "info replication"), 60, "the replica is connected")
+    return c, first, other(first)
 
 
 def move(c, source):

@@ -1,7 +1,6 @@
 """Promotable agents keep their data through crashes and switchovers."""
 import os
 import re
-import shutil
 
 import pytest
 
@@ -12,36 +11,14 @@ from lab.health import wait_cleared, wait_problem
 from lab.seed import ROUNDS
 from lab.status import resource
 from ocf_agents import needs_agents
-from promotable_pair import FORKS, HOSTS, VIP, check_switchovers, move, needs_forks, other, wait_replica
+from promotable_pair import (ADDRESS, FORKS, GROUP, PAIR, REDIS, REDIS_SETUP, VIP, calls, check_switchovers, fill, move, needs_forks,
+                             needs_redis, other, read_keys, redis, start_pair, start_redis, wait_replica)
 
 pytestmark = [pytest.mark.memory, needs_agents]
 start = promotable_pair.start
-needs_redis = pytest.mark.skipif(not shutil.which("redis-server"), reason="Redis is not installed")
 
-PAIR = ("alpha", "beta")
-ADDRESS = "address %s/24 { device = front }" % VIP
 IPADDR2 = "ocf ip { agent = heartbeat:IPaddr2  ip = %s  cidr_netmask = 24  nic = front }" % VIP
-GROUP = "group db {\n nodes = {alpha, beta}\n failback = manual\n %%s\n %s\n}\n" % ADDRESS
 both_address_types = pytest.mark.parametrize("address", [ADDRESS, IPADDR2], ids=["address", "IPaddr2"])
-REDIS = "ocf it { agent = heartbeat:redis  promotable = yes  config = /var/redis.conf }"
-# Without the delay of a full copy, a replica copies a restarted server at once.
-REDIS_SETUP = HOSTS + ("install -d -o redis /var/redis; printf 'bind 0.0.0.0\\nrequirepass secret\\nmasterauth secret\\ndir /var/redis\\n"
-                       "save \"\"\\nrepl-diskless-sync-delay 0\\n' >/var/redis.conf\n")
-REDIS_CLI = "REDISCLI_AUTH=secret redis-cli "
-# As with pgsqlms, a demoted primary keeps the score 1001. /run/calls has each action, its interval, and whether the address is up.
-AGENT = """#!/bin/sh
-[ $1 = meta-data ] && exec echo '<resource-agent name="pair"><parameters/><actions><action name="monitor" interval="1h"/>
-<action name="monitor" role="Promoted" interval="50m"/></actions></resource-agent>'
-cd /run
-echo $1 $OCF_RESKEY_CRM_meta_interval $(ip -o address show to %s | wc -l) >>calls
-case $1 in
-start) setsid sleep 3600 >/dev/null 2>&1 </dev/null & echo $! >pid; rm -f primary; crm_master -l reboot -v 1000 ;;
-stop) kill $(cat pid); rm -f pid primary ;;
-promote) : >primary; crm_master -l reboot -v 1001 ;;
-demote) while [ -e hangs ]; do sleep 1; done; rm -f primary ;;
-monitor) grep -qs '^State:.[RSD]' /proc/$(cat pid || echo 0)/status || exit 7; [ ! -e primary ] || exit 8 ;;
-esac
-""" % VIP
 # Installs a script whose stop, once armed, breaks the replication and writes a key.
 BREAKER = """cat >/var/app <<'END'
 #!/bin/sh
@@ -54,21 +31,6 @@ stop) rm -f /run/app; rm /run/armed || exit 0
 esac
 END
 chmod +x /var/app"""
-
-
-def start_pair(start, settings="", address=ADDRESS):
-    c = start(GROUP.replace(ADDRESS, address) % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
-              "mkdir -p /var/ocf/resource.d/lab; cat >/var/ocf/resource.d/lab/pair <<'END'\n%sEND\n"
-              "chmod -R a+rx /var/ocf; ln -s /usr/lib/ocf/lib /var/ocf; ln -s /usr/lib/ocf/resource.d/heartbeat /var/ocf/resource.d\n"
-              "printf '[Service]\\nEnvironment=OCF_ROOT=/var/ocf\\n' >/etc/systemd/system/havend.service.d/ocf.conf\n"
-              "systemctl daemon-reload" % AGENT)
-    first = c.owner("db")
-    wait_replica(c, other(first), text=None)
-    return c, first, other(first)
-
-
-def calls(node, action):
-    return [line for line in node.sh("cat /run/calls").stdout.splitlines() if line.startswith(action)]
 
 
 def test_switchover_promotes_only_the_target(start):
@@ -131,26 +93,6 @@ def test_lone_node_restarts_its_crashed_primary(start):
     assert len(calls(c[first], "promote")) == 2
 
 
-def redis(node, command):
-    return node.sh(REDIS_CLI + command, check=False).stdout.strip()
-
-
-def read_keys(node):
-    return redis(node, "keys '*'")
-
-
-def fill(node, first, last):
-    redis(node, "eval \"for i = %d, %d do redis.call('set', i, i) end\" 0" % (first, last))
-
-
-def start_redis(start, settings=""):
-    c = start(GROUP % REDIS.replace("}", settings + "}"), REDIS_SETUP)
-    first = c.owner("db")
-    wait_replica(c, other(first), text=None)
-    wait_for(lambda: "master_link_status:up" in redis(c[other(first)], "info replication"), 60, "the replica is connected")
-    return c, first, other(first)
-
-
 @needs_redis
 def test_crashes_of_a_redis_primary_never_empty_the_replica(start):
     c, primary, replica = start_redis(start)
@@ -181,6 +123,27 @@ def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_startin
     wait_for(lambda: redis(c[first], "info stats | grep sync_full") != before and "state=online" in redis(c[first], "info replication"),
              60, "the restarted replica has copied the data", 0.05)
     c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    c.wait_group("db", second, timeout=120)
+    wait_replica(c, first)
+    assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
+
+
+@needs_redis
+def test_starting_redis_replica_is_not_stopped_while_haven_cannot_query_it(start):
+    """The client fails only for haven's queries, which do not come from the agent's shell."""
+    client = ("cat >/var/client <<'END'\n#!/bin/sh\n"
+              "[ -e /run/refuse ] && grep -qx haven-agent /proc/$PPID/comm && { echo >>/run/refused; exit 1; }\n"
+              'exec redis-cli "$@"\nEND\nchmod +x /var/client; : >/run/refused')
+    c, first, second = start_redis(start, "client_bin = /var/client ", client)
+    fill(c[first], 1, 100)
+    before = redis(c[first], "info stats | grep sync_full")
+    c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    wait_for(lambda: redis(c[first], "info stats | grep sync_full") != before and "state=online" in redis(c[first], "info replication"),
+             60, "the restarted replica has copied the data", 0.05)
+    c[second].sh(": >/run/refuse")
+    c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    wait_for(lambda: c[second].sh("cat /run/refused").stdout, 60, "a query has failed")
+    c[second].sh("rm /run/refuse")
     c.wait_group("db", second, timeout=120)
     wait_replica(c, first)
     assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
@@ -226,12 +189,13 @@ def test_replica_that_still_waits_for_a_new_primary_takes_over_when_that_fails(s
 
 
 @needs_redis
-def test_redis_replica_that_crashes_while_it_waits_for_a_new_primary_is_restarted(start):
+@pytest.mark.parametrize("signal", ["KILL", "TERM"])
+def test_redis_replica_that_exits_while_it_waits_for_a_new_primary_is_restarted(start, signal):
     c, first, second = start_redis(start, "start-timeout = 1h")
     c[second].sh("nft add element inet lab cut { 6379 }")
     c.haven("move", "db", second)
     wait_for(lambda: "master_host:" + second in redis(c[first], "info replication"), 30, "the agent waits")
-    c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    c[first].sh("kill -%s $(cat /var/run/redis/redis-server.pid)" % signal)
     c[second].sh("nft delete element inet lab cut { 6379 }")
     fill(c[second], 1, 100)
     wait_for(lambda: redis(c[first], "dbsize") == "100", 60, "the restarted replica has the keys", 0.5)

@@ -287,7 +287,7 @@ static void log_irreversible_command(struct core *core, const struct request *re
         core_log_event(core, "order", CODE_COMMAND_RECEIVED, request->node, 0, text);
 }
 
-/* Returns true if the group's promotable resources were waiting for the last writes of a demoted primary, and
+/* Returns true if the group's promotable resources were waiting for the writes of a former primary, and
  * may now be promoted on the requested node without them. Placement then starts the group there. */
 static bool accept_loss_of_promotable_resources(struct core *core, const struct request *request)
 {
@@ -300,10 +300,13 @@ static bool accept_loss_of_promotable_resources(struct core *core, const struct 
         const struct config_group *g = &core->config->group[group];
         if (!core_group_has_node(g, node) || core_node_state(core, node, instant_now()) != NODE_ONLINE)
                 return false;
-        for (size_t i = 0; i < g->resource_count; i++)
-                accepted |= config_as_ocf(&g->resource[i])->promotable &&
-                            ocf_replication_accept_loss(&core_attribute_ops, core, g->resource[i].name,
-                                                        request->node);
+        for (size_t i = 0; i < g->resource_count; i++) {
+                const char *name = g->resource[i].name;
+                if (!config_as_ocf(&g->resource[i])->promotable)
+                        continue;
+                accepted |= ocf_replication_accept_loss(&core_attribute_ops, core, name, request->node);
+                accepted |= last_primary_accept_loss(&core_attribute_ops, core, name, request->node);
+        }
         return accepted;
 }
 

@@ -29,6 +29,7 @@ static int manage_instance(struct promotable_resource *p)
                 /* The instance can have outlived the previous haven-core. */
                 int standing = promotion_get_standing(p, p->r.context->setup.self);
                 p->standing = standing <= STANDING_EMPTY ? STANDING_NONE : (enum standing)standing;
+                last_primary_begin(p);
         }
         p->managed = true;
         promotable_schedule_step(p);
@@ -106,7 +107,11 @@ static void promotable_set_ready(struct resource *r, bool wanted, bool held)
 
 static void promotable_set_owner(struct resource *r, int owner, struct engine_epoch epoch, bool planned)
 {
-        as_promotable_resource(r)->planned = planned;
+        struct promotable_resource *p = as_promotable_resource(r);
+
+        p->owner = owner;
+        p->owner_epoch = epoch;
+        p->planned = planned;
 }
 
 static int promotable_reconfigure(struct resource *r, const struct config_resource *config)
@@ -207,7 +212,7 @@ static void promotable_report_problems(struct resource *r, const struct problem_
         else if (p->replication.broken)
                 problem_raise(to, &problem_instance_not_replicating, "the replica does not replicate: %s",
                               p->replication.error);
-        else if (!promotion_has_candidate(p))
+        else if (!last_primary_report_wait(p, to) && !promotion_has_candidate(p))
                 problem_raise(to, &problem_instance_not_promotable, "%s", promotion_blocked_reason(p));
 }
 

@@ -93,7 +93,8 @@ static void on_unexpected_state(struct promotable_resource *p, const char *text)
 
 static void on_start_failed(struct promotable_resource *p, enum resource_event event, const char *text)
 {
-        if (ocf_replication_has_asked_orphan(p) && p->replication.has_copy) {
+        if (p->orphaned_at.us != INSTANT_LONG_AGO.us &&
+            !(ocf_replication_has_asked_orphan(p) && p->replication.lacks_copy)) {
                 promotable_set_role(p, ROLE_UNKNOWN); /* See abort_wait_for_lost_primary(). */
                 return;
         }
@@ -102,7 +103,7 @@ static void on_start_failed(struct promotable_resource *p, enum resource_event e
         promotable_set_role(p, ROLE_FAILED);
         if (ocf_has_crashed_as_primary(p->instance))
                 text = "the server has crashed as a primary, and another node might have newer data; rebuild it as a "
-                       "replica, or bring all nodes of the group online";
+                       "replica, or start the offline nodes";
         if (!record_failure(p, RESOURCE_STARTING, event, "start", text) && p->start_failures == 1)
                 promotable_notice(p, "the local instance failed to start and will be retried: %s",
                                   p->failure_reason);
@@ -168,8 +169,10 @@ static void on_promote_done(void *user, const char *error)
 
         p->changing = false;
         promotable_set_role(p, error ? ROLE_FAILED : ROLE_PROMOTED);
-        if (error)
-                (void)record_failure(p, RESOURCE_STARTING, RESOURCE_EV_START_FAILED, "promote", error);
+        if (!error)
+                return;
+        last_primary_undo_promotion(p);
+        (void)record_failure(p, RESOURCE_STARTING, RESOURCE_EV_START_FAILED, "promote", error);
 }
 
 /* If the demotion fails, the instance is stopped, which also demotes it. */
@@ -376,6 +379,8 @@ static void begin_next_action(struct promotable_resource *p)
                 end_change(p);
         }
         p->change = choose_change(p);
+        if (p->change == CHANGE_PROMOTE)
+                p->previous_primary = last_primary_get(p);
         if (p->change == CHANGE_DEMOTE && p->role == ROLE_STOPPED) {
                 promotable_set_role(p, ROLE_FAILED);
                 p->exited_as = ROLE_PROMOTED;
@@ -512,16 +517,16 @@ static void update_status_detail(struct promotable_resource *p)
                             state);
 }
 
-/* The Redis agent keeps waiting for a new primary even if its own server has crashed. */
-static bool has_crashed_since_notification(const struct promotable_resource *p)
+/* The Redis agent keeps waiting for a new primary even if its own server has exited. */
+static bool has_exited_since_notification(const struct promotable_resource *p)
 {
         return p->server == AGENT_SERVER_REDIS && instant_before(p->notified_at, p->replication.answered) &&
-               strstr(p->replication.error, "Connection refused");
+               p->replication.is_stopped;
 }
 
 /* A Redis replica waits for its primary in its start and after the primary's promotion. If that primary has gone,
  * the wait would delay the failover until the action's timeout. A starting replica may already hold the only
- * copy of the data in its memory. Such a server keeps running, and a probe finds it. */
+ * copy of the data in its memory. Unless it is known to lack one, the server keeps running, and a probe finds it. */
 static void abort_wait_for_lost_primary(struct promotable_resource *p)
 {
         bool has_primary = promotion_find_primary(p) >= 0;
@@ -536,7 +541,7 @@ static void abort_wait_for_lost_primary(struct promotable_resource *p)
                 else
                         promotable_abort_change(p);
         }
-        if (p->joining_primary && (!has_primary || has_crashed_since_notification(p))) {
+        if (p->joining_primary && (!has_primary || has_exited_since_notification(p))) {
                 p->joining_primary = false;
                 ocf_abort_action(p->instance);
         }

@@ -3,6 +3,7 @@
  *   promotable.c              the group's commands
  *   promotable_instance.c     moving the local instance toward its desired role
  *   promotion.c               which instance may be promoted
+ *   last_primary.c            which instance was the primary last
  *   promotable_replication.c  asking the server about its replication, and the switchover */
 #pragma once
 
@@ -39,7 +40,10 @@ struct replication_state {
         instant query_started, query_ended;
         /* The last answer of the local server, and the start of the query that it belongs to. */
         instant answered;
-        bool replicating, empty, has_copy;
+        bool replicating, empty;
+        bool is_stopped; /* No server listens. */
+        bool lacks_copy; /* The server is known to have received no copy of the data since its start. */
+        bool has_copy;
         struct replication_position position;
         char error[AGENT_TEXT_SIZE]; /* Why the server does not replicate. */
         instant failing_since;       /* When the replica was first seen not to replicate, or 0. */
@@ -78,6 +82,12 @@ struct promotable_resource {
         bool planned;    /* The group's owner is healthy, so a move is a switchover and not a failover. */
         bool probe_due;
         bool demoted; /* The instance was demoted, and has not been started or promoted since. */
+
+        /* The group's owner, or -1, and its epoch. During a switchover, these are the source's. */
+        int owner;
+        struct engine_epoch owner_epoch;
+        struct engine_epoch primary_epoch; /* The last epoch whose primary this node has seen. */
+        int previous_primary;              /* last_primary_get() before the local promotion. */
 
         /* The local change that is being announced to all instances, and whether its action is running. */
         enum role_change change;
@@ -157,6 +167,10 @@ void promotion_update_standing(struct promotable_resource *p);
 /* Returns true if the local server has crashed as a primary, and it is certain that no other instance has been
  * promoted since. */
 bool promotion_is_crashed_last_primary(const struct promotable_resource *p);
+/* Returns true unless the local instance has kept running since it was the last primary or a replica of it. */
+bool promotion_is_restarted(const struct promotable_resource *p);
+/* Returns true if a restarted instance may be promoted although the online `node` had the last primary. */
+bool promotion_can_replace(const struct promotable_resource *p, int node);
 /* The state of the election that the agent mariadb holds after a failure of the primary, as it concerns a
  * replica that has kept running. */
 enum election_phase {
@@ -174,12 +188,34 @@ const char *promotion_blocked_reason(struct promotable_resource *p);
 /* Returns true if this node, or a replica on another online node, has a score that permits promotion. */
 bool promotion_has_candidate(const struct promotable_resource *p);
 
+/* --- last_primary.c --- */
+
+/* Called when haven-core begins to manage the instance. */
+void last_primary_begin(struct promotable_resource *p);
+/* Takes note of the present primary. `primary` is the result of promotion_find_primary(). */
+void last_primary_record(struct promotable_resource *p, int primary);
+/* Called when the local promotion has failed. */
+void last_primary_undo_promotion(const struct promotable_resource *p);
+/* Returns the node of the last primary that the online nodes know of, or -1. */
+int last_primary_get(const struct promotable_resource *p);
+/* Returns true if no offline node can have had a later primary. */
+bool last_primary_is_certain(const struct promotable_resource *p);
+/* Returns true if the group has run with a primary that this node has not seen. */
+bool last_primary_was_missed(const struct promotable_resource *p);
+/* Returns why the local instance must wait for the last primary, or NULL. */
+const char *last_primary_wait_reason(struct promotable_resource *p);
+/* Raises a problem and returns true if the local instance waits for the last primary. */
+bool last_primary_report_wait(const struct promotable_resource *p, const struct problem_sink *to);
+/* Lets `haven move --accept-loss` know, on any node, whether the local instance waits. */
+void last_primary_publish_wait(const struct promotable_resource *p);
+bool last_primary_is_loss_accepted(const struct promotable_resource *p);
+
 /* --- promotable_replication.c --- */
 
 void ocf_replication_step(struct promotable_resource *p);
 /* Returns true if the local server has been asked since the last primary was seen, or cannot be asked. */
 bool ocf_replication_is_current(const struct promotable_resource *p);
-/* Returns true if the starting replica has been asked since it lost its primary. */
+/* Returns true if it is known whether the starting replica, which has lost its primary, has a copy of the data. */
 bool ocf_replication_has_asked_orphan(const struct promotable_resource *p);
 /* Returns true if the local server leaves haven's queries unanswered. A refusal is an answer. */
 bool ocf_replication_is_unanswered(const struct promotable_resource *p);

@@ -18,6 +18,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/wait.h>
 
 #define QUERY_INTERVAL        span_s(5)
 #define URGENT_QUERY_INTERVAL span_ms(250)
@@ -155,6 +156,9 @@ static void on_query_done(void *user, const struct action_result *result)
         s->replicating = ok && replicating;
         s->empty = ok && empty;
         s->has_copy = ok && strstr(result->output, "\n" AGENT_HAS_COPY);
+        s->is_stopped = result->status != -1 && WIFEXITED(result->status) &&
+                        WEXITSTATUS(result->status) == AGENT_NOT_RUNNING;
+        s->lacks_copy = s->is_stopped || (ok && !s->has_copy && !strstr(result->output, "\n" AGENT_LOADING));
         if (ok) {
                 text_format(s->error, sizeof(s->error), "%.*s", (int)strcspn(result->output + at, "\n"),
                             result->output + at);
@@ -203,7 +207,8 @@ bool ocf_replication_is_current(const struct promotable_resource *p)
 bool ocf_replication_has_asked_orphan(const struct promotable_resource *p)
 {
         return p->orphaned_at.us != INSTANT_LONG_AGO.us &&
-               instant_reached(p->replication.answered, p->orphaned_at);
+               instant_reached(p->replication.answered, p->orphaned_at) &&
+               (p->replication.has_copy || p->replication.lacks_copy);
 }
 
 bool ocf_replication_is_unanswered(const struct promotable_resource *p)
@@ -399,6 +404,8 @@ void ocf_replication_step(struct promotable_resource *p)
                 watch_primary(p);
         else if (p->role == ROLE_UNPROMOTED)
                 watch_replica(p, primary >= 0);
-        else if (!s->query && instant_before(s->answered, p->orphaned_at))
+        else if (!s->query && p->orphaned_at.us != INSTANT_LONG_AGO.us &&
+                 !ocf_replication_has_asked_orphan(p) &&
+                 promotable_has_elapsed(s->query_ended, URGENT_QUERY_INTERVAL))
                 start_query(p, "replica", -1);
 }

@@ -88,41 +88,26 @@ enum election_phase promotion_election_phase(const struct promotable_resource *p
         return phase;
 }
 
-/* Unlike the attributes, the note with the name of the last primary's node outlives a power cut. */
-#define PRIMARY_NOTE "primary/%s"
-
-static bool is_last_primary(const struct promotable_resource *p, int node)
+static bool is_last_primary(const struct promotable_resource *p)
 {
-        const char *text = crm_tools_get_note(p->r.context, PRIMARY_NOTE, p->r.config.name);
-
-        return text && strcmp(text, promotable_node_name(p, node)) == 0;
-}
-
-/* A node of an earlier release does not record its own promotion. */
-static void record_last_primary(const struct promotable_resource *p, int primary)
-{
-        const struct engine_setup *s = &p->r.context->setup;
-        bool own =
-                p->change == CHANGE_PROMOTE || (p->role == ROLE_PROMOTED && p->r.state == RESOURCE_STARTED);
-        int node = own ? s->self : primary >= 0 && promotion_get_standing(p, primary) < 0 ? primary : -1;
-
-        if (node >= 0 && promotable_has_lease(p) && !is_last_primary(p, node))
-                crm_tools_put_note(p->r.context, promotable_node_name(p, node), PRIMARY_NOTE,
-                                   p->r.config.name);
+        return last_primary_get(p) == p->r.context->setup.self;
 }
 
 bool promotion_is_crashed_last_primary(const struct promotable_resource *p)
 {
-        const struct engine_setup *s = &p->r.context->setup;
-        const struct config_group *g = resource_find_group(&p->r);
+        return ocf_has_crashed_as_primary(p->instance) && is_last_primary(p) && last_primary_is_certain(p) &&
+               promotion_find_primary(p) < 0;
+}
 
-        if (!g || !ocf_has_crashed_as_primary(p->instance) || !s->notes->is_synced(s->user))
-                return false;
-        /* A node that is offline might be the only one that knows of its promotion. */
-        for (size_t i = 0; i < g->node_count; i++)
-                if (g->node[i] != s->self && resource_is_peer_absent(&p->r, g->node[i]))
-                        return false;
-        return is_last_primary(p, s->self) && promotion_find_primary(p) < 0;
+bool promotion_is_restarted(const struct promotable_resource *p)
+{
+        return p->standing < STANDING_SURVIVOR && p->standing != STANDING_STALE;
+}
+
+bool promotion_can_replace(const struct promotable_resource *p, int node)
+{
+        return get_role(p, node) == 'u' &&
+               (has_election(p) || promotion_get_standing(p, node) == STANDING_EMPTY);
 }
 
 int promotion_next_peer(const struct promotable_resource *p, int node)
@@ -168,8 +153,7 @@ static enum standing compute_standing(const struct promotable_resource *p, bool 
         if (p->role == ROLE_PROMOTED)
                 return STANDING_PRIMARY;
         if (p->role != ROLE_UNPROMOTED) {
-                bool was_last = p->standing == STANDING_PRIMARY || p->standing == STANDING_FORMER ||
-                                promotion_is_crashed_last_primary(p) ||
+                bool was_last = is_last_primary(p) ||
                                 ocf_replication_find_demoted_node(p) == p->r.context->setup.self;
                 /* The Redis agent copies the primary's data during its start action. */
                 if (p->server == AGENT_SERVER_REDIS && p->instance->state != RESOURCE_STOPPED &&
@@ -182,10 +166,15 @@ static enum standing compute_standing(const struct promotable_resource *p, bool 
                 return p->replication.broken && is_durable(p) ? STANDING_STALE : STANDING_SURVIVOR;
         if (p->standing == STANDING_PRIMARY || (p->standing == STANDING_STALE && !is_durable(p)))
                 return STANDING_SURVIVOR;
-        /* In a new cluster, all instances are empty and have no standing to lose. */
-        return p->replication.empty && ocf_replication_is_current(p) && p->standing != STANDING_NONE
+        enum standing standing = p->standing;
+        if (standing == STANDING_NONE || standing == STANDING_FORMER)
+                standing = is_last_primary(p) ? STANDING_FORMER : STANDING_NONE;
+        /* In a new cluster, all instances are empty and have no standing to lose. A demoted primary has lost
+         * nothing either. */
+        return p->replication.empty && !p->demoted && ocf_replication_is_current(p) &&
+                               standing != STANDING_NONE
                        ? STANDING_EMPTY
-                       : p->standing;
+                       : standing;
 }
 
 void promotion_update_standing(struct promotable_resource *p)
@@ -193,7 +182,7 @@ void promotion_update_standing(struct promotable_resource *p)
         int primary = promotion_find_primary(p);
         bool has_primary = primary >= 0;
 
-        record_last_primary(p, primary);
+        last_primary_record(p, primary);
         if (has_election(p))
                 correct_election(p, primary);
         if (has_primary || p->role != ROLE_UNPROMOTED)
@@ -201,8 +190,12 @@ void promotion_update_standing(struct promotable_resource *p)
         if (has_primary || p->role == ROLE_PROMOTED || !p->should_run)
                 p->deferring_since = INSTANT_LONG_AGO;
         p->standing = compute_standing(p, has_primary);
-        /* No node may wait for an instance that is not going to start. */
-        bool absent = p->standing < STANDING_SURVIVOR &&
+        if (!has_primary && p->role != ROLE_PROMOTED && !promotion_is_restarted(p) &&
+            last_primary_was_missed(p))
+                p->standing = STANDING_NONE;
+        last_primary_publish_wait(p);
+        /* No node may wait for an instance that is not going to start, unless it has the newest data. */
+        bool absent = p->standing < STANDING_SURVIVOR && !is_last_primary(p) &&
                       (!p->should_run || p->r.maintenance || p->start_failures > 1);
         promotion_set_attribute(p, "haven-standing-",
                                 (char[]){(char)('0' + (absent ? STANDING_EMPTY : p->standing)), '\0'});
@@ -291,8 +284,11 @@ const char *promotion_blocked_reason(struct promotable_resource *p)
                                            : "the agent has set a negative promotion score on this node";
         if (has_primary)
                 return switchover_blocked_reason(p);
-        if (complete)
+        if (last_primary_is_loss_accepted(p))
                 return NULL;
+        const char *wait = last_primary_wait_reason(p);
+        if (wait || complete)
+                return wait;
         if (demoted >= 0 && (p->standing == STANDING_SURVIVOR || p->standing == STANDING_STALE)) {
                 text_format(
                         p->text, sizeof(p->text),
