@@ -2,6 +2,7 @@
 #include "resource/types/address/address_provider.c" /* NOLINT(bugprone-suspicious-include) */
 #include "resource/types/mirror/last_use.h"
 #include "resource/types/mirror/mirror_internal.h"
+#include "resource/types/ocf/accept_loss.h"
 #include "resource/types/ocf/crm_tools.h"
 #include "resource/types/ocf/promotable_internal.h"
 
@@ -162,6 +163,35 @@ static void test_answers_of_haven_agent_are_read(void **state)
         assert_true(!r->has_copy && r->empty && r->position.offset == 0);
 }
 
+static void test_loading_server_might_have_a_copy(void **state)
+{
+        begin(BETA, ROLE_UNPROMOTED);
+        run_query("0 0 none 0 the link to alpha is down\nloading\n");
+        assert_false(p->replication.has_copy || p->replication.lacks_copy);
+        run_query("0 0 none 0 the link to alpha is down\n");
+        assert_true(p->replication.lacks_copy);
+}
+
+static void test_wait_for_the_last_primary_is_published_and_accepted(void **state)
+{
+        begin(BETA, ROLE_UNPROMOTED);
+        load_sample(GOLDEN "/wait-notes-1.txt");
+        erase("waiting/db/beta");
+        p->standing = STANDING_NONE;
+        promotion_update_standing(p);
+        assert_as_recorded("waiting/db/beta");
+        assert_false(last_primary_is_loss_accepted(p));
+
+        text_copy(p->r.config.name, sizeof(p->r.config.name), "cache");
+        assert_true(last_primary_is_loss_accepted(p));
+        put(NULL, "primary/cache", "alpha");
+        put(NULL, "waiting/cache/beta", "waiting");
+        assert_false(last_primary_accept_loss(context.setup.notes, NULL, "cache", "alpha"));
+        assert_true(last_primary_accept_loss(context.setup.notes, NULL, "cache", "beta"));
+        assert_as_recorded("primary/cache");
+        assert_as_recorded("waiting/cache/beta");
+}
+
 static void test_source_publishes_its_standing_and_positions(void **state)
 {
         begin(ALPHA, ROLE_PROMOTED);
@@ -281,6 +311,8 @@ int main(void)
 {
         const struct CMUnitTest tests[] = {
                 cmocka_unit_test_teardown(test_answers_of_haven_agent_are_read, end),
+                cmocka_unit_test_teardown(test_loading_server_might_have_a_copy, end),
+                cmocka_unit_test_teardown(test_wait_for_the_last_primary_is_published_and_accepted, end),
                 cmocka_unit_test_teardown(test_source_publishes_its_standing_and_positions, end),
                 cmocka_unit_test_teardown(test_target_reads_the_positions_and_confirms_them, end),
                 cmocka_unit_test_teardown(test_holder_of_a_cloud_address_is_read_and_written, end),
