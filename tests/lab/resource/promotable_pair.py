@@ -131,8 +131,8 @@ def fill(node, first, last):
     redis(node, "eval \"for i = %d, %d do redis.call('set', i, i) end\" 0" % (first, last))
 
 
-def start_redis(start, settings="", prepare=""):
-    c = start(GROUP % REDIS.replace("}", settings + "}"), REDIS_SETUP + prepare)
+def start_redis(start, settings="", prepare="", group=GROUP):
+    c = start(group % REDIS.replace("}", settings + "}"), REDIS_SETUP + prepare)
     first = c.owner("db")
     wait_replica(c, other(first), text=None)
     wait_for(lambda: "master_link_status:up" in redis(c[other(first)], "info replication"), 60, "the replica is connected")

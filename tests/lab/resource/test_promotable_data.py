@@ -31,6 +31,14 @@ stop) rm -f /run/app; rm /run/armed || exit 0
 esac
 END
 chmod +x /var/app"""
+# Installs a client for Redis that can hold the last step of the agent's start, and can fail for haven's own queries.
+FAULTY_CLIENT = """cat >/var/client <<'END'
+#!/bin/sh
+case $* in *"CLIENT KILL"*) grep -qzx start /proc/$PPID/cmdline && rm /run/hold 2>/dev/null && : >/run/held && sleep 600 ;; esac
+[ -e /run/refuse ] && grep -qx haven-agent /proc/$PPID/comm && echo >>/run/refused && exit 1
+exec redis-cli "$@"
+END
+chmod +x /var/client; : >/run/refused"""
 
 
 def test_switchover_promotes_only_the_target(start):
@@ -130,16 +138,11 @@ def test_crash_of_a_redis_primary_does_not_empty_a_replica_that_is_still_startin
 
 @needs_redis
 def test_starting_redis_replica_is_not_stopped_while_haven_cannot_query_it(start):
-    """The client fails only for haven's queries, which do not come from the agent's shell."""
-    client = ("cat >/var/client <<'END'\n#!/bin/sh\n"
-              "[ -e /run/refuse ] && grep -qx haven-agent /proc/$PPID/comm && { echo >>/run/refused; exit 1; }\n"
-              'exec redis-cli "$@"\nEND\nchmod +x /var/client; : >/run/refused')
-    c, first, second = start_redis(start, "client_bin = /var/client ", client)
+    c, first, second = start_redis(start, "client_bin = /var/client ", FAULTY_CLIENT)
+    c[second].sh(": >/run/hold; kill -KILL $(cat /var/run/redis/redis-server.pid)")
+    wait_for(lambda: c[second].sh("ls /run/held", check=False).stdout, 60, "the restarted replica has copied the data")
     fill(c[first], 1, 100)
-    before = redis(c[first], "info stats | grep sync_full")
-    c[second].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
-    wait_for(lambda: redis(c[first], "info stats | grep sync_full") != before and "state=online" in redis(c[first], "info replication"),
-             60, "the restarted replica has copied the data", 0.05)
+    wait_for(lambda: redis(c[second], "dbsize") == "100", 60, "the replica has the keys, but only in its memory")
     c[second].sh(": >/run/refuse")
     c[first].sh("kill -KILL $(cat /var/run/redis/redis-server.pid)")
     wait_for(lambda: c[second].sh("cat /run/refused").stdout, 60, "a query has failed")

@@ -5,7 +5,7 @@ import promotable_pair
 from lab import wait_for
 from lab.remedies import follow, printed
 from ocf_agents import needs_agents
-from promotable_pair import PAIR, calls, fill, needs_redis, redis, start_pair, start_redis, wait_replica
+from promotable_pair import GROUP, PAIR, calls, fill, needs_redis, redis, start_pair, start_redis, wait_replica
 
 pytestmark = [pytest.mark.memory, needs_agents]
 start = promotable_pair.start
@@ -26,7 +26,8 @@ def wait_for_refusal(c, node):
 
 @needs_redis
 def test_outdated_redis_that_boots_first_does_not_overwrite_the_last_primary(start):
-    c, first, second = start_redis(start, prepare=PERSISTENCE)
+    c, first, second = start_redis(start, prepare=PERSISTENCE, group=GROUP.replace("failback = manual", ""))
+    assert first == "alpha"
     fill(c[first], 1, 10)
     wait_for(lambda: redis(c[second], "dbsize") == "10", 60, "the replica has the keys")
     c.power_cut(first)
@@ -34,8 +35,11 @@ def test_outdated_redis_that_boots_first_does_not_overwrite_the_last_primary(sta
     fill(c[second], 1, 100)
     c.power_cut(second)
     c.power_on(first)
+    wait_for(lambda: redis(c[first], "dbsize") == "10", 60, "the outdated instance runs")
+    c.wait_group("db", state="blocked", names=[first], timeout=60)
     c.power_on(second)
-    wait_for(lambda: "state=online" in "".join(redis(c[name], "info replication") for name in PAIR), 180, "replication has resumed")
+    c.wait_group("db", first, timeout=180)
+    wait_for(lambda: "state=online" in redis(c[first], "info replication"), 180, "replication has resumed")
     assert [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2
 
 
