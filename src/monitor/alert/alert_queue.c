@@ -614,7 +614,8 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
                         give_turn(dest, queue->leader);
                 if (waiting == 0)
                         return SPAN_ZERO;
-                if (age >= 0 && age < gather.us && waiting < most)
+                /* A notification can lie slightly in the future, for example if another node has queued it. */
+                if (age > -a->gather.us && age < gather.us && waiting < most)
                         due = instant_max(due, instant_add(now, span_us(gather.us - age)));
                 due = instant_max(
                         due, instant_add(now, alert_queue_rate_limit_delay(queue, a, list[0].informational)));
