@@ -160,9 +160,10 @@ class SimulatedLab(Lab):
         for directory in (addition, self.etc):
             os.mkdir(directory)
             os.chmod(directory, 0o755)
-        with open(os.path.join(addition, "ld.so.preload"), "w", encoding="utf-8") as f:
-            os.fchmod(f.fileno(), 0o644)
-            f.write(self.clock.library + "\n")
+        # The resolver would wait in real time for a name server that it cannot reach.
+        for name, text in (("ld.so.preload", self.clock.library), ("resolv.conf", "nameserver 127.0.0.1")):
+            Path(addition, name).write_text(text + "\n", "utf-8")
+            Path(addition, name).chmod(0o644)
         run("mount", "-t", "overlay", "-o", "lowerdir=%s:/etc" % addition, "etc", self.etc)
         self.remove_timers(self.room, self.networks)
 
@@ -179,6 +180,7 @@ class SimulatedLab(Lab):
     @staticmethod
     def remove_timers(netns, devices):
         run("ip", "netns", "exec", netns, "sysctl", "-qw", "net.ipv4.icmp_ratemask=0", "net.ipv6.icmp.ratelimit=0",
+            "net.ipv4.tcp_congestion_control=reno",  # BBR paces its packets.
             "net.ipv6.conf.all.accept_dad=0", "net.ipv6.conf.default.accept_dad=0",
             *(setting % device for device in devices for setting in ("net.ipv4.neigh.%s.locktime=0", "net.ipv6.conf.%s.accept_dad=0")))
 

@@ -11,7 +11,7 @@ from lab.nodes import haven
 pytestmark = pytest.mark.simulated
 PAIR = ["alpha", "beta"]
 PLANNED_WORK = 600
-LATENCY = 4  # Problems and incidents are each examined once a second, and notifications are then gathered.
+LATENCY = 4  # Problems and incidents are each examined once a second.
 JOBS_EXIT = "the programs started by 'haven run' have exited"
 STUBBORN = "#!/bin/sh\ntrap '' TERM\nexec sleep 1d\n"
 DIRECTOR = """
