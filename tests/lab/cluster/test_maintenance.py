@@ -7,12 +7,15 @@ import pytest
 
 import databases
 from databases_haven import ENGINES, GROUP, make_cluster, missing
-from lab import wait_for
-from lab.haven import CALM, group_text
+from lab import sleep, wait_for
+from lab.haven import group_text
 from lab.health import wait_cleared, wait_healthy, wait_problem
 from lab.tools import tool
 
-pytestmark = pytest.mark.memory
+pytestmark = pytest.mark.simulated
+REACTION = 1  # seconds in which haven acts on a process that has exited
+CHECK_FAILURE = 3  # three probes, which count again after the maintenance
+RESTART_DELAY = 1  # before each restart but the first
 PORTS = {name: 7320 + i for i, name in enumerate(["first", "second", "third", "other"])}
 
 
@@ -33,7 +36,7 @@ def kill(c, node, name):
 
 def recovers(c, node, name):
     before = kill(c, node, name)
-    wait_for(lambda: pids(c, node, name) not in ([], before), 30, "%s has been restarted" % name)
+    wait_for(lambda: pids(c, node, name) not in ([], before), REACTION, "%s has been restarted" % name)
 
 
 def stays_down(c, node, name):
@@ -42,7 +45,7 @@ def stays_down(c, node, name):
 
     before = len(reports())
     kill(c, node, name)
-    wait_for(lambda: len(reports()) > before, 30, "the failure is only reported")
+    wait_for(lambda: len(reports()) > before, REACTION, "the failure is only reported")
     assert not pids(c, node, name)
 
 
@@ -53,7 +56,7 @@ def refusal(c, *words):
 
 
 def test_maintenance_of_a_group(cluster):
-    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"]), group("mail", ["other"])])
+    c = cluster(nodes=2, service=None, groups=[group("app", ["first"]), group("mail", ["other"])])
     c.start()
     wait_healthy(c)
     c.haven("maintenance", "group", "app", "on", "1h", "new version", node="beta")
@@ -74,7 +77,7 @@ def test_maintenance_of_a_group(cluster):
     assert not pids(c, "alpha", "first"), "the new haven-core started it"
 
     c.power_cut("alpha")
-    c.wait_group("mail", "beta")
+    c.wait_group("mail", "beta", timeout=REACTION)
     assert "does not fail over" in wait_problem(c, "group-blocked", group="app")["cause"]
     assert not pids(c, "beta", "first")
     c.haven("maintenance", "group", "app", "off")
@@ -83,7 +86,7 @@ def test_maintenance_of_a_group(cluster):
 
 
 def test_maintenance_of_a_node(cluster):
-    c = cluster(nodes=3, timing=CALM, arbiter="none", service=None,
+    c = cluster(nodes=3, arbiter="none", service=None,
                 groups=[group("app", ["first"]), group("mail", ["other"], "nodes = {beta, alpha, gamma}")])
     c.start()
     wait_healthy(c)
@@ -99,12 +102,14 @@ def test_maintenance_of_a_node(cluster):
     c.power_cut("beta")
     c.wait_group("mail", "gamma")
     assert not pids(c, "alpha", "first")
-    c.haven("maintenance", "node", "alpha", "on", "1s")
-    wait_for(lambda: pids(c, "alpha", "first"), 30, "app is recovered when the maintenance has expired")
+    c.haven("maintenance", "node", "alpha", "on", "2m")
+    sleep(119)
+    assert not pids(c, "alpha", "first")
+    wait_for(lambda: pids(c, "alpha", "first"), 1 + REACTION, "app is recovered when the maintenance has expired")
 
 
 def test_maintenance_of_a_resource(cluster):
-    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first", "second", "third"])])
+    c = cluster(nodes=2, service=None, groups=[group("app", ["first", "second", "third"])])
     c.start()
     wait_healthy(c)
     assert "its resources are first, second, third" in refusal(c, "maintenance", "resource", "app", "secnod", "on")
@@ -116,8 +121,8 @@ def test_maintenance_of_a_resource(cluster):
     stays_down(c, "alpha", "first")
     assert pids(c, "alpha", "second") == second
     c.haven("maintenance", "resource", "app", "second", "off")
-    wait_for(lambda: all(pids(c, "alpha", name) for name in ("first", "third")) and pids(c, "alpha", "second") not in ([], second), 30,
-             "the group has been recovered")
+    wait_for(lambda: all(pids(c, "alpha", name) for name in ("first", "third")) and pids(c, "alpha", "second") not in ([], second),
+             RESTART_DELAY + REACTION, "the group has been recovered")
     wait_healthy(c)
 
     c.haven("maintenance", "resource", "app", "second", "on", node="alpha")
@@ -129,8 +134,8 @@ def test_maintenance_of_a_resource(cluster):
 
 @pytest.mark.parametrize("scope", [(), ("group", "app")])
 def test_a_check_that_is_still_down_counts_after_maintenance(cluster, scope):
-    check = 'check command { command = "/usr/bin/test ! -e /run/broken"  interval = 3s  timeout = 3s  fall = 1  rise = 1 }'
-    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"], "nodes = {alpha, beta}  on-failure = move  " + check)])
+    check = 'check command { command = "/usr/bin/test ! -e /run/broken" }'
+    c = cluster(nodes=2, service=None, groups=[group("app", ["first"], "nodes = {alpha, beta}  on-failure = move  " + check)])
     c.start()
     c.wait_group("app", "alpha")
     wait_healthy(c)
@@ -139,7 +144,7 @@ def test_a_check_that_is_still_down_counts_after_maintenance(cluster, scope):
     wait_problem(c, "group-check-down", group="app")
     assert c.group_status("app")["node"] == "alpha"
     c.haven("maintenance", *scope, "off")
-    c.wait_group("app", "beta")
+    c.wait_group("app", "beta", timeout=CHECK_FAILURE + REACTION)
 
 
 def test_initial_state(cluster, lab, tmp_path):
@@ -148,7 +153,7 @@ def test_initial_state(cluster, lab, tmp_path):
     script.write_text('#!/bin/sh\nf=%s/running.$(hostname)\ncase $1 in\nstart) touch $f;;\nstop) rm -f $f;;\n'
                       'status) test -e $f || exit 3;;\nesac\n' % tmp_path)
     script.chmod(0o755)
-    c = cluster(nodes=2, timing=CALM, service=None, groups=[
+    c = cluster(nodes=2, service=None, groups=[
         group("app", ["first"], "nodes = {alpha, beta}  initial-state = stopped"), group("mail", ["other"]),
         group_text("legacy", ["alpha", "beta"], address, "initial-state = maintenance\nscript legacy { command = %s }" % script)])
 
@@ -181,7 +186,7 @@ def test_restart_of_a_resource(cluster, tmp_path):
     script = tmp_path / "fragile"
     script.write_text('#!/bin/sh\ncase $1 in\nstart) test ! -e %s/broken.$(hostname);;\nstatus) exit 0;;\nesac\n' % tmp_path)
     script.chmod(0o755)
-    c = cluster(nodes=2, timing=CALM, service=None, groups=[
+    c = cluster(nodes=2, service=None, groups=[
         group("app", ["first", "second", "third"], 'nodes = {alpha, beta}  restart = "0 in 5m"'),
         group("mail", ["other"], "nodes = beta  restart-with = app"),
         "group fragile { nodes = {alpha, beta}  script fragile { command = %s } }\n" % script])
@@ -192,10 +197,10 @@ def test_restart_of_a_resource(cluster, tmp_path):
     assert "run the command on that node" in c.haven("restart", "app", "second", node="beta", check=False).stderr
     assert "has no resource 'fourth'" in refusal(c, "restart", "app", "fourth")
     assert c.haven("restart", "app", "second", node="alpha").stdout == "restarted\n"
-    wait_for(lambda: all(pids(c, "alpha", name) for name in before), 30, "the new processes have executed their programs")
+    wait_for(lambda: all(pids(c, "alpha", name) for name in before), REACTION, "the new processes have executed their programs")
     after = {name: pids(c, "alpha", name) for name in before}
     assert all(after.values()) and [name for name in before if after[name] != before[name]] == ["second", "third"]
-    wait_for(lambda: pids(c, "beta", "other") not in ([], other), 30, "the dependent group has restarted")
+    wait_for(lambda: pids(c, "beta", "other") not in ([], other), REACTION, "the dependent group has restarted")
     wait_healthy(c)
 
     c.haven("maintenance", "resource", "app", "third", "on", node="alpha")
@@ -207,7 +212,7 @@ def test_restart_of_a_resource(cluster, tmp_path):
 
 @pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 def test_maintenance_is_refused_beside_an_earlier_release(cluster):
-    c = cluster(nodes=2, timing=CALM, service=None, groups=[group("app", ["first"])])
+    c = cluster(nodes=2, service=None, groups=[group("app", ["first"])])
     c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
     c.start()
     assert "run a release that supports it" in refusal(c, "maintenance", "group", "app", "on")
@@ -215,6 +220,8 @@ def test_maintenance_is_refused_beside_an_earlier_release(cluster):
 
 
 @pytest.mark.skipif(bool(missing("postgresql")), reason="PostgreSQL is not installed")
+@pytest.mark.real_time
+@pytest.mark.memory
 def test_a_replica_on_a_node_in_maintenance_stays_stopped(request, lab):
     c = make_cluster(lab, "postgresql")
     request.node.haven_clusters = [c]

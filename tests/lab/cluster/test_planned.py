@@ -5,9 +5,10 @@ import os
 import pytest
 
 from lab import wait_for
-from lab.haven import NO_DEATH, group_text, haven_program
+from lab.haven import group_text, haven_program
 from lab.health import wait_problem
 
+pytestmark = pytest.mark.simulated
 SCRIPT = """#!/bin/sh
 case $1 in
 start) echo "$(hostname)" >>%(starts)s; test ! -e /run/broken && touch /run/up;;
@@ -29,7 +30,7 @@ class Site:
         os.chmod(script, 0o755)
         self.c = cluster(nodes=nodes, arbiter="ping" if nodes == 2 else "none", links={name: node_check for name in names}, groups=[
             group_text("web", names, lab.floating(), failback=failback, first="script app { command = /run/service }",
-                       body='check command { command = "/usr/bin/test ! -e /run/sick"  interval = 300ms }'), more], **named)
+                       body='check command { command = "/usr/bin/test ! -e /run/sick" }'), more], **named)
         self.script = script
         for name in names:
             self.install(name)
@@ -87,7 +88,7 @@ def put_in_standby(s):
 
 @pytest.mark.parametrize("spoil", [take_offline, let_fail, remove_program, put_in_standby])
 def test_no_command_stops_a_group_that_cannot_start_elsewhere(lab, cluster, spoil):
-    s = Site(lab, cluster, timing=NO_DEATH)
+    s = Site(lab, cluster)
     cause = spoil(s)
     for words in (["standby", "alpha"], ["standby", "alpha", "--wait"], ["standby", "alpha", "--dry-run"]):
         assert "group web would stop (" + cause in s.refused(*words)
@@ -96,7 +97,7 @@ def test_no_command_stops_a_group_that_cannot_start_elsewhere(lab, cluster, spoi
     assert [e for e in s.c["alpha"].events() if e.get("code") == "command-refused" and e["text"].startswith("standby alpha failed: ")]
     s.refused("move", "web")
     s.refused("move", "web", "beta")
-    wait_for(lambda: "less than 10 s ago" not in s.refused("drill", "web", "--port", "7000"), 30, "the drill is refused for good", 1)
+    wait_for(lambda: "less than 10 s ago" not in s.refused("drill", "web", "--port", "7000"), 10, "the drill is refused for good", 1)
     s.c["alpha"].haven("standby", "alpha", "--force")
     s.c.wait_node("alpha", "standby")
 
@@ -111,6 +112,7 @@ def test_standby_names_a_group_that_has_no_other_node(lab, cluster):
     assert (s.group()["node"], s.group()["verification"]) == ("beta", "passed")
 
 
+@pytest.mark.real_time
 def test_simultaneous_standbys_leave_one_node_in_service(lab, cluster):
     s = Site(lab, cluster)
     for _ in range(5):
@@ -124,7 +126,7 @@ def test_simultaneous_standbys_leave_one_node_in_service(lab, cluster):
 @pytest.mark.parametrize("fault", ["broken", "sick"])
 @pytest.mark.parametrize("words", [["move", "web", "beta"], ["move", "web"], ["standby", "alpha", "--wait"]], ids=" ".join)
 def test_a_group_returns_after_the_first_failed_start(lab, cluster, words, fault):
-    s = Site(lab, cluster, timing=NO_DEATH)
+    s = Site(lab, cluster)
     s.c.machine("beta").run("touch", "/run/" + fault)
     done = s.c.haven(*words, check=False)
     assert done.returncode == 1 and "web is started on alpha" in done.stdout, done
@@ -134,7 +136,7 @@ def test_a_group_returns_after_the_first_failed_start(lab, cluster, words, fault
 
 
 def test_standby_tries_the_third_node_before_it_gives_up(lab, cluster):
-    s = Site(lab, cluster, nodes=3, timing=NO_DEATH)
+    s = Site(lab, cluster, nodes=3)
     s.c.machine("beta").run("touch", "/run/broken")
     s.c.haven("standby", "alpha", "--wait")
     assert (s.group()["node"], s.group()["verification"]) == ("gamma", "passed")
@@ -148,7 +150,7 @@ def test_failback_to_a_broken_node_makes_one_attempt(lab, cluster):
     s.install("alpha")
     s.c.machine("alpha").run("touch", "/run/broken")
     s.c["alpha"].start()
-    wait_for(lambda: s.group()["failed_on"] == "alpha", 60, "the failback has failed")
+    wait_for(lambda: s.group()["failed_on"] == "alpha", 5, "the failback has failed")
     s.wait_verified("beta")
     assert s.start_counts() == {"alpha": 2, "beta": 2}
 

@@ -1,28 +1,30 @@
 """One incident sends one message: the mails of an alert with default settings, and reminders, escalation and silences."""
-import os
 import re
-import struct
 
 import pytest
 
-from lab import SerialCable, now, wait_for
+from lab import SerialCable, now, sleep, wait_for
 from lab.alerts import AFTERMATH, recorder
-from lab.haven import STEADY, group_text, haven_program, run
+from lab.haven import group_text, haven_program, run
 from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT, start_echo
-from lab.tools import tool
 from lab.upgrades import earlier_havend
-from lab.watched import CHECK, WEB, checks, leader, quiet_for
+from lab.watched import WEB, checks, leader
 from lab.witness import Witness
 
-pytestmark = pytest.mark.memory
-FLAP_PERIOD = int(os.environ.get("HAVEN_FLAP_SECONDS", "20"))  # 60 for a failure once a minute
+pytestmark = pytest.mark.simulated
+# These times are those of haven-alerts(7) and docs/problems.md.
+PLANNED_WORK, WITNESS_REBOOT, CLEAR_DELAY = 600, 300, 5
+NODE_OFFLINE = 0.5 + 5
+SERVER_DOWN, SERVER_UP = 3 + 3, 2 + CLEAR_DELAY
+LATENCY = 4  # Problems and incidents are each examined once a second.
+MAIL_LATENCY = LATENCY + 5  # the default of `gather`
 DIRECTOR = """
 group lb {
     nodes = {alpha, beta}
     director shop {
         backend = nft
-        pool farm { %s  check tcp { %s } }
+        pool farm { %s  check tcp { } }
         virtual 10.77.0.111:80 { pool = farm }
     }
     address 10.77.0.111/24 { device = front }
@@ -64,7 +66,7 @@ def subjects(post):
 def start(c):
     c.start()
     wait_healthy(c)
-    quiet_for(3)  # A start within two seconds before a failure would count as its consequence.
+    sleep(3)  # A start within two seconds before a failure would count as its consequence.
     return c
 
 
@@ -75,10 +77,11 @@ class Site:
         self.servers = [lab.add_client(name, ("back",)) for name in ("one", "two")]
         self.echoes = [start_echo(server, WEB) for server in self.servers]
         self.names = ["%s:%d" % (server.address["back"], WEB) for server in self.servers]
-        self.c = cluster(service=None, extra=alerts, groups=[DIRECTOR % (" ".join("real %s { }" % n for n in self.names), CHECK)])
+        self.c = cluster(service=None, extra=alerts, groups=[DIRECTOR % " ".join("real %s { }" % n for n in self.names)])
         for machine in self.c.machines():
             machine.run("sysctl", "-qw", "net.ipv4.ip_forward=1")
         start(self.c)
+        sleep(40)  # A director that has just started needs longer to confirm a recovery.
 
     def repair(self, i):
         self.echoes[i] = start_echo(self.servers[i], WEB)
@@ -88,12 +91,12 @@ def test_power_cut_and_return_are_two_mails(lab, cluster, post):
     program, received = recorder(lab, "program")
     c = start(cluster(extra=mail_alert(post) + program))
     c.power_cut("alpha")
-    post.wait(1, "the mail about the failure", DETECTION)
-    quiet_for(AFTERMATH)
+    post.wait(1, "the mail about the failure", NODE_OFFLINE + MAIL_LATENCY)
+    sleep(AFTERMATH)
     c.power_on("alpha")
-    post.wait(2, "the mail about the recovery", DETECTION)
+    post.wait(2, "the mail about the recovery", CLEAR_DELAY + MAIL_LATENCY)
     c.wait_group("web", "alpha")
-    quiet_for(AFTERMATH)
+    sleep(AFTERMATH)
     failure, recovery = subjects(post)
     assert failure == "[lab] alpha is offline; web now runs on beta"
     assert recovery.startswith("[lab] alpha is online again; web ")
@@ -102,19 +105,15 @@ def test_power_cut_and_return_are_two_mails(lab, cluster, post):
 
 def test_routine_work_sends_no_mail_until_a_node_stays_away(lab, cluster, post):
     events, received = recorder(lab, "events", "on = moved")
-    c = cluster(extra=mail_alert(post) + events)
-    clock = os.path.join(lab.directory, "wallclock")
-    with open(clock, "wb") as f:
-        f.write(struct.pack("=q", 0))
-    c["beta"].wrap = ["env", "LD_PRELOAD=" + tool("wallclock.so"), "LAB_WALLCLOCK=" + clock]
-    start(c)
+    c = start(cluster(extra=mail_alert(post) + events))
 
     def shut_down():
         assert c["alpha"].stop() == 0
         c.wait_group("web", "beta", names=["beta"])
-        c.power_cut("alpha")
+        cut = c.power_cut("alpha")
         wait_problem(c, "node-offline", node="alpha")
-        quiet_for(AFTERMATH)
+        sleep(AFTERMATH)
+        return cut
 
     c["alpha"].haven("standby", "alpha")
     shut_down()
@@ -123,24 +122,18 @@ def test_routine_work_sends_no_mail_until_a_node_stays_away(lab, cluster, post):
     c["beta"].haven("online", "alpha")
     c.wait_group("web", "alpha")
     wait_healthy(c)
-    quiet_for(AFTERMATH)
-    shut_down()
+    sleep(AFTERMATH)
+    left = shut_down()
     assert subjects(post) == [] and len(received()) >= 3
 
-    with open(clock, "r+b") as f:
-        f.write(struct.pack("=q", 600))
-    post.wait(1, "the mail about the node that stays away", 2 * DETECTION)
-    quiet_for(AFTERMATH)
+    sleep(PLANNED_WORK + AFTERMATH)
+    assert PLANNED_WORK <= post.times()[0] - left <= PLANNED_WORK + MAIL_LATENCY
     assert len(subjects(post)) == 1 and subjects(post)[0].startswith("[lab] alpha is offline; web ")
 
 
 def test_witness_is_reported_only_if_it_stays_away(lab, cluster, post):
-    witness, clock = Witness(lab), os.path.join(lab.directory, "wallclock")
-    c = cluster(arbiter=witness.arbiter(), timing=STEADY, extra=mail_alert(post))
-    with open(clock, "wb") as f:
-        f.write(struct.pack("=q", 0))
-    for node in c.nodes.values():
-        node.wrap = ["env", "LD_PRELOAD=" + tool("wallclock.so"), "LAB_WALLCLOCK=" + clock]
+    witness = Witness(lab)
+    c = cluster(arbiter=witness.arbiter(), extra=mail_alert(post))
     run(haven_program(), "keygen", c.key_path)
     witness.serve("lab", c.key_path)
     witness.start()
@@ -149,64 +142,68 @@ def test_witness_is_reported_only_if_it_stays_away(lab, cluster, post):
     def shut_down():
         witness.kill()
         wait_problem(c, "arbiter-unreachable")
-        quiet_for(2 * AFTERMATH)
+        sleep(2 * AFTERMATH)
         assert subjects(post) == []
 
     shut_down()
     witness.start()
     wait_healthy(c)
-    quiet_for(AFTERMATH)
+    sleep(AFTERMATH)
+    left = now()
     shut_down()
-    with open(clock, "r+b") as f:
-        f.write(struct.pack("=q", 300))
-    post.wait(1, "the mail about the witness that stays away", 2 * DETECTION)
-    quiet_for(AFTERMATH)
+    sleep(WITNESS_REBOOT)
+    assert WITNESS_REBOOT <= post.times()[0] - left <= WITNESS_REBOOT + LATENCY + MAIL_LATENCY
     assert len(subjects(post)) == 1 and "witness" in subjects(post)[0]
 
 
+@pytest.mark.real_time
+@pytest.mark.memory
 def test_farm_sends_no_mail_for_a_planned_reboot_and_two_for_a_power_cut(servers, post):
     """The nodes are also the real servers, as in docs/farm.md."""
     c = start(servers(service=None, groups=[FARM], units={"pages": PAGES}, extra=mail_alert(post), var="64M",
                       prepare="mkdir -p /var/www/html; sysctl -qw net.ipv4.ip_forward=1"))
     c["beta"].haven("standby", "alpha")
     c.wait_group("front", "beta")
-    quiet_for(AFTERMATH)
+    sleep(AFTERMATH)
     c["alpha"].stop()
     c.power_cut("alpha")
-    quiet_for(2 * AFTERMATH)
+    sleep(2 * AFTERMATH)
     c.power_on("alpha")
     c.wait_node("alpha", "standby", timeout=DETECTION)
     c["beta"].haven("online", "alpha")
     wait_healthy(c)
-    quiet_for(AFTERMATH)
+    sleep(AFTERMATH)
     assert subjects(post) == []
 
     c.power_cut("beta")
     post.wait(1, "the mail about the failure", DETECTION)
-    quiet_for(3 * AFTERMATH)
+    sleep(3 * AFTERMATH)
     c.power_on("beta")
     wait_healthy(c)
-    quiet_for(4 * AFTERMATH)
+    sleep(4 * AFTERMATH)
     assert subjects(post) == ["[lab] beta is offline; front now runs on alpha", "[lab] beta is online again; clients are served"]
 
 
-def test_server_that_fails_ten_times_is_four_mails(lab, cluster, post):
+@pytest.mark.parametrize("period", [20, 60])
+def test_server_that_fails_ten_times_is_four_mails(lab, cluster, post, period):
     site = Site(lab, cluster, mail_alert(post))
     for i in range(10):
         began = now()
         site.echoes[0].kill()
         wait_problem(site.c, "real-server-down")
         if i < 2:
-            post.wait(2 * i + 1, "the mail about the failure", DETECTION)
+            post.wait(2 * i + 1, "the mail about the failure", MAIL_LATENCY)
         else:
-            quiet_for(2)  # The status can show a problem a second before the leader examines its incidents.
+            sleep(2)  # The status can show a problem a second before the leader examines its incidents.
+        repaired = now()
         site.repair(0)
         wait_cleared(site.c, "real-server-down")
         if i == 0:
-            post.wait(2, "the mail about the first recovery", 2 * DETECTION)
-        quiet_for(max(0, began + FLAP_PERIOD - now()))
+            post.wait(2, "the mail about the first recovery", CLEAR_DELAY + MAIL_LATENCY)
+        sleep(max(0, began + period - now()))
     assert len(subjects(post)) == 3
-    post.wait(4, "the mail about the lasting recovery", 3 * DETECTION)
+    sleep(2 * period + AFTERMATH)
+    assert 2 * period <= post.times()[3] - repaired <= 2 * period + SERVER_UP + MAIL_LATENCY
     server = "real server " + site.names[0]
     assert subjects(post) == ["[lab] %s; lb runs on alpha" % text for text in (
         server + " is down", server + " is up again", "flapping: " + server + " is down", server + " is up again")]
@@ -214,18 +211,18 @@ def test_server_that_fails_ten_times_is_four_mails(lab, cluster, post):
 
 @pytest.mark.parametrize("fault", ["cut", "silence"])
 def test_leader_without_uplink_is_one_mail(lab, cluster, post, fault):
-    c = start(cluster(timing=STEADY, extra=mail_alert(post)))
+    c = start(cluster(extra=mail_alert(post)))
     first = leader(c)
     getattr(lab, fault)(c.machine(first), "front")
-    post.wait(1, "the mail from the other node", 30)
-    quiet_for(3 * AFTERMATH)
+    post.wait(1, "the mail from the other node", 30 + MAIL_LATENCY)
+    sleep(3 * AFTERMATH)
     assert len(subjects(post)) == 1 and first in subjects(post)[0] and "runs on " in subjects(post)[0]
     assert leader(c) == first
 
 
 def test_node_with_only_a_serial_line_to_the_leader_reports_what_it_sees(lab, cluster, post):
     cable = SerialCable(lab, "alpha", "beta")
-    c = start(cluster(arbiter="none", timing=STEADY, links={n: "serial = %s" % cable.end[n] for n in ("alpha", "beta")},
+    c = start(cluster(arbiter="none", links={n: "serial = %s" % cable.end[n] for n in ("alpha", "beta")},
                       extra=mail_alert(post)))
     first = leader(c)
     lab.cut(c.machine(first))
@@ -240,26 +237,27 @@ def test_outage_is_repeated_escalated_and_acknowledged(lab, cluster, post):
     site = Site(lab, cluster, mail_alert(post) + again + boss + listed)
     c = site.c
     site.echoes[0].kill()
-    post.wait(1, "the mail about the server", DETECTION)
-    wait_for(lambda: repeated().count("failing problem lb") >= 2 and "failing problem lb" in events() and escalated(), DETECTION,
+    post.wait(1, "the mail about the server", SERVER_DOWN + MAIL_LATENCY)
+    wait_for(lambda: repeated().count("failing problem lb") >= 2 and "failing problem lb" in events() and escalated(), 10 + LATENCY,
              lambda: str(repeated()))
     assert events().count("down problem lb") == 1 and escalated() == ["down problem lb"]
     c["beta"].haven("ack", "lb", "new disk")
-    wait_for(lambda: "acknowledged problem lb" in repeated(), 30, lambda: str(repeated()))
+    wait_for(lambda: "acknowledged problem lb" in repeated(), LATENCY, lambda: str(repeated()))
     count = len(repeated())
-    quiet_for(7)
+    sleep(7)
     assert len(repeated()) == count
 
     # The acknowledgment does not cover the outage, and the first server does not count as recovered during it.
     site.echoes[1].kill()
     outage = "[lab] virtual service tcp 10.77.0.111:80 is down; lb is not serving clients"
-    wait_for(lambda: outage in subjects(post), DETECTION, lambda: str(subjects(post)))
-    quiet_for(45)
+    wait_for(lambda: outage in subjects(post), SERVER_DOWN + MAIL_LATENCY, lambda: str(subjects(post)))
+    sleep(45)
     assert not [line for line in repeated() + events() if line == "up problem lb"]
     for i in (0, 1):
         site.repair(i)
-    wait_for(lambda: repeated().count("up problem lb") == 2 == escalated().count("up problem lb"), DETECTION, lambda: str(repeated()))
-    wait_for(lambda: checks(c, leader(c))["marks"] == [], 30, "the acknowledgment has ended")
+    wait_for(lambda: repeated().count("up problem lb") == 2 == escalated().count("up problem lb"), SERVER_UP + LATENCY,
+             lambda: str(repeated()))
+    wait_for(lambda: checks(c, leader(c))["marks"] == [], LATENCY, "the acknowledgment has ended")
 
 
 def test_silence_withholds_a_failure_until_it_ends(lab, cluster):
@@ -275,22 +273,23 @@ def test_silence_withholds_a_failure_until_it_ends(lab, cluster):
     c.power_cut("beta")
     for code in ("real-server-down", "node-offline"):
         wait_problem(c, code)
-    quiet_for(AFTERMATH)
+    sleep(AFTERMATH)
     assert received() == [] == events()
     c["alpha"].haven("enable", host)
-    wait_for(lambda: received() == ["down problem lb"], 30, lambda: str(received()))
+    wait_for(lambda: received() == ["down problem lb"], LATENCY, lambda: str(received()))
     c["alpha"].haven("enable", "beta")
-    wait_for(lambda: received()[1:] == ["down node-down beta"] == events(), 30, lambda: str((received(), events())))
+    wait_for(lambda: received()[1:] == ["down node-down beta"] == events(), LATENCY, lambda: str((received(), events())))
     c["alpha"].haven("drain", site.names[0])
-    wait_for(lambda: received()[2:] == ["resolved problem lb"], DETECTION, lambda: "a drained server is not up: %s" % received())
+    wait_for(lambda: received()[2:] == ["resolved problem lb"], CLEAR_DELAY + LATENCY,
+             lambda: "a drained server is not up: %s" % received())
 
 
 def test_group_that_fails_over_is_one_mail(cluster, post):
-    check = "check tcp { address = 10.77.0.111  port = %d  %s }" % (ECHO_PORT, CHECK)
+    check = "check tcp { address = 10.77.0.111  port = %d }" % ECHO_PORT
     c = start(cluster(groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", check)], extra=mail_alert(post)))
     c.echoes["alpha"].kill()
-    post.wait(1, "the mail about the failover", DETECTION)
-    quiet_for(3 * AFTERMATH)
+    post.wait(1, "the mail about the failover", SERVER_DOWN + MAIL_LATENCY)
+    sleep(3 * AFTERMATH)
     assert len(subjects(post)) == 1 and re.fullmatch(r"\[lab\] .*alpha.*; web now runs on beta", subjects(post)[0]), post.mails()
 
 
@@ -298,8 +297,8 @@ def test_restart_in_place_is_one_mail(lab, cluster, post):
     program, received = recorder(lab, "program")
     c = start(cluster(service="process", extra=mail_alert(post) + program))
     c.machine("alpha").kill(c.machine("alpha").pids("lab-echo"))
-    post.wait(1, "the mail about the restart", DETECTION)
-    quiet_for(AFTERMATH)
+    post.wait(1, "the mail about the restart", CLEAR_DELAY + MAIL_LATENCY)
+    sleep(AFTERMATH)
     assert len(subjects(post)) == 1 and re.fullmatch(r"\[lab\] recovered: web: .*echo.*; web runs on alpha", subjects(post)[0])
     assert received() == ["down group-broken web", "up group-restarted web"]
 
@@ -308,7 +307,7 @@ def test_restart_in_place_is_one_mail(lab, cluster, post):
 @pytest.mark.parametrize("old_node_leads", [True, False])
 def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_leads, variable):
     program, received = recorder(lab, "program")
-    c = cluster(service="process", timing=STEADY, extra=program)
+    c = cluster(service="process", extra=program)
     c["beta"].program = earlier_havend(variable)
     start(c)
     wanted, other = ("beta", "alpha") if old_node_leads else ("alpha", "beta")
@@ -320,7 +319,7 @@ def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_
     c.move_when_fit("web", other)
     c.wait_group("web", other)
     wait_healthy(c)
-    quiet_for(AFTERMATH)
+    sleep(AFTERMATH)
     assert leader(c) == wanted
     c.machine(other).kill(c.machine(other).pids("lab-echo"))
     wait_for(lambda: "up group-restarted web" in received(), DETECTION, lambda: str(received()))

@@ -6,13 +6,16 @@ import sys
 
 import pytest
 
-from lab import now, pages, wait_for
+from lab import now, pages, sleep, wait_for
 from lab.haven import NO_DEATH, haven_program
 from lab.health import wait_cleared, wait_problem
 from lab.tools import build
 
+pytestmark = pytest.mark.simulated
 VIP = "10.77.0.111"
 CHECK = "check http { url = http://127.0.0.1/ %s }"
+# The times of haven-checks(7): until a check has failed, has stalled or has found a hang, and until a hung program is killed.
+FAILURE, STALL, HANG, KILL = 3, 5, 12, 2
 HARM = {"group-broken", "group-restarted", "group-failed", "group-moved", "group-stopped"}
 
 
@@ -50,7 +53,7 @@ def start(c):
 
 
 def test_slow_pages_and_maintenance_restart_nothing_and_a_hang_does(lab, cluster):
-    c = cluster(service=None, timing=NO_DEATH, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
     before = start(c)
     pages.set_mode(control(lab), "8")
     wait_problem(c, "check-slow", severity="warning")
@@ -62,28 +65,37 @@ def test_slow_pages_and_maintenance_restart_nothing_and_a_hang_does(lab, cluster
     wait_cleared(c, "group-check-down")
     assert count(c, HARM) == before
 
-    for excused, fault in (("maintenance", "error"), ("", "hang")):
+    for excused, fault, limit in (("maintenance", "error", FAILURE + 1), ("", "hang", HANG + KILL)):
         restarts = count(c, {"group-restarted"})
         pages.set_mode(control(lab), excused)
         wait_check(c["alpha"], " down " if excused else " up ")
         pages.set_mode(control(lab), fault)
-        wait_for(lambda n=restarts: count(c, {"group-restarted"}) > n, 30, "a restart after: " + fault)
+        wait_for(lambda n=restarts: count(c, {"group-restarted"}) > n, limit, "a restart after: " + fault)
         pages.set_mode(control(lab), "")
         wait_check(c["alpha"], " up ")
 
 
 def test_a_service_may_warm_up_for_its_start_timeout(lab, cluster):
     process = 'process shop { command = "%s"  start-timeout = 25s }\n' % " ".join(command(lab))
-    c = cluster(service=None, timing=NO_DEATH, groups=[group(process + CHECK % "")])
+    c = cluster(service=None, groups=[group(process + CHECK % "")])
     pages.set_mode(control(lab), "hang")
     began = now()
     c.start()
-    wait_for(lambda: count(c, {"group-broken"}), 60, "a service that never answers has failed", 0.5)
+    wait_for(lambda: count(c, {"group-broken"}), 25 + HANG, "a service that never answers has failed", 0.5)
     assert now() - began > 25
 
 
+def test_a_maintenance_page_is_excused_for_ten_minutes(lab, cluster):
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    before = start(c)
+    pages.set_mode(control(lab), "maintenance")
+    sleep(600)
+    assert count(c, HARM) == before
+    wait_for(lambda: count(c, {"group-broken"}), FAILURE + 1, "the end of the excuse")
+
+
 def test_a_move_waits_for_the_end_of_a_maintenance_page(lab, cluster):
-    c = cluster(service=None, timing=NO_DEATH, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
     before = start(c)
     pages.set_mode(control(lab), "maintenance")
     wait_check(c["alpha"], " down ", "Retry-After")
@@ -97,7 +109,7 @@ def test_a_move_waits_for_the_end_of_a_maintenance_page(lab, cluster):
 @pytest.mark.parametrize("change", ["check file { path = /etc/passwd }", 'process helper { command = "/usr/bin/sleep 1d" }'],
                          ids=["check", "process"])
 def test_apply_succeeds_behind_a_maintenance_page(lab, cluster, change):
-    c = cluster(service=None, timing=NO_DEATH, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
     start(c)
     pages.set_mode(control(lab), "maintenance")
     wait_check(c["alpha"], " down ", "Retry-After")
@@ -105,12 +117,12 @@ def test_apply_succeeds_behind_a_maintenance_page(lab, cluster, change):
     c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", c.config_path("alpha"), timeout=40)
     assert count(c, {"group-broken", "group-failed"}) == 0
     pages.set_mode(control(lab), "error")
-    wait_for(lambda: count(c, {"group-broken", "group-failed"}), 30, "the end of the excuse is noticed")
+    wait_for(lambda: count(c, {"group-broken", "group-failed"}), FAILURE, "the end of the excuse is noticed")
 
 
 def test_report_only_check_neither_restarts_nor_prevents_a_move(lab, cluster):
     process = 'process shop { command = "%s" }\n' % " ".join(command(lab))
-    c = cluster(service=None, timing=NO_DEATH, groups=[group(process + CHECK % "report-only = yes")])
+    c = cluster(service=None, groups=[group(process + CHECK % "report-only = yes")])
     before = start(c)
     pages.set_mode(control(lab), "error")
     wait_problem(c, "group-check-down")
@@ -122,7 +134,7 @@ def test_report_only_check_neither_restarts_nor_prevents_a_move(lab, cluster):
 
 @pytest.mark.parametrize("section", ["group", "node"])
 def test_group_leaves_a_hung_service_only_for_a_healthy_one(lab, cluster, section):
-    c = cluster(service=None, timing=NO_DEATH, groups=[group(CHECK % "everywhere = yes" if section == "group" else "")],
+    c = cluster(service=None, groups=[group(CHECK % "everywhere = yes" if section == "group" else "")],
                 links=dict.fromkeys(["alpha", "beta"], CHECK % "" if section == "node" else ""))
 
     def set_modes(mode):
@@ -147,10 +159,11 @@ def test_group_leaves_a_hung_service_only_for_a_healthy_one(lab, cluster, sectio
 
     failures = count(c, {"check-down"})
     pages.set_mode(control(lab, "alpha"), "hang")
-    c.wait_group("web", "beta")
+    c.wait_group("web", "beta", timeout=STALL + 1.5)
     assert count(c, {"check-down"}) == failures, "the move has not waited for the check's patience to end"
 
 
+@pytest.mark.real_time
 def test_restart_by_the_administrator_is_no_failure(lab, servers):
     """The unit needs longer than the check's three failures to stop, to start, and then to listen."""
     unit = "[Service]\nExecStartPre=/bin/sleep 4\nExecStart=/bin/sh -c 'sleep 4; exec %s'\nExecStopPost=/bin/sleep 4\n"
@@ -166,6 +179,7 @@ def test_restart_by_the_administrator_is_no_failure(lab, servers):
 
 
 @pytest.mark.parametrize("settings", ["", "warm = yes  stop-timeout = 1h"], ids=["default", "warm"])
+@pytest.mark.real_time
 def test_hung_programs_are_replaced_without_their_stop_timeout(lab, servers, settings):
     """A suspended process exits when it is resumed, and a unit that ignores its stop is killed."""
     unit = "[Service]\nExecStart=%s\nExecStop=/bin/sleep 3600\nTimeoutStopSec=1h\n" % " ".join(command(lab))
@@ -184,7 +198,7 @@ def test_hung_programs_are_replaced_without_their_stop_timeout(lab, servers, set
 def test_pool_keeps_slow_and_failing_servers_unless_one_is_healthy(lab, cluster):
     reals = {name: lab.add_client(name) for name in ("one", "two")}
     pool = "".join("real %s:80 { } " % machine.address["front"] for machine in reals.values())
-    c = cluster(service=None, timing=NO_DEATH, groups=[group(
+    c = cluster(service=None, groups=[group(
         'director front { backend = nft  masquerade = yes  pool farm { %s check http { url = "http://%%h:%%p/" } }\n'
         "virtual %s:80 { pool = farm } }" % (pool, VIP))])
     client = lab.add_client()
