@@ -1,9 +1,11 @@
 """The client of one group, which records every acknowledged write."""
 import concurrent.futures
 import itertools
+import os
 import threading
 
 from lab import Asker, now
+from lab.clock import Event, await_readable
 from lab.rtnl import enter_namespace
 
 from .waiter import Waiter
@@ -11,6 +13,7 @@ from .waiter import Waiter
 INTERVAL = 0.2
 ASK_INTERVAL = 0.05
 VISITOR_TIMEOUT = 30
+CALL_TIMEOUT = 600
 UNUSED = {4: "0.0.0.0", 6: "::"}
 
 
@@ -24,7 +27,7 @@ class Client:
         addresses = {**UNUSED, family: workload.address}
         self.asker = Asker(machine, addresses[4], addresses[6], port=0, interval=ASK_INTERVAL, name="asker-" + workload.name)
         self.waiter = Waiter(machine, workload)
-        self.ends = threading.Event()
+        self.interval, self.ends = INTERVAL, Event()
         threading.Thread(target=self.run, daemon=True).start()
         machine.lab.stopping.append(self.ends.set)
 
@@ -33,8 +36,13 @@ class Client:
         for number in itertools.count(1):
             if self.attempt(lambda: self.workload.write(number)):
                 self.acks.append((now(), number))
-            if self.ends.wait(INTERVAL):
+            if self.ends.wait(self.interval):
                 return
+
+    def slow_down(self, interval):
+        """For a long time without faults. Two owners are not noticed any more."""
+        self.interval, self.slowed_at = interval, now()
+        self.asker.process.stop()
 
     def attempt(self, request):
         began = now()
@@ -53,7 +61,11 @@ class Client:
     def call(self, function):
         """Runs the function on the client's network."""
         with concurrent.futures.ThreadPoolExecutor(1, initializer=enter_namespace, initargs=(self.machine.netns_path,)) as pool:
-            return pool.submit(function).result()
+            result, done = pool.submit(function), os.eventfd(0)
+            result.add_done_callback(lambda _: os.eventfd_write(done, 1))
+            await_readable(done, CALL_TIMEOUT)
+        os.close(done)
+        return result.result()
 
     def last_served(self):
         return self.acks[-1][0] if self.acks else self.started
@@ -66,7 +78,7 @@ class Client:
     def outages(self):
         """[(from, until)] of a second or more."""
         times = [self.started] + [at for at, _ in self.acks] + [now()]
-        return [(a, b) for a, b in zip(times, times[1:]) if b - a >= 1]
+        return [(a, b) for a, b in zip(times, times[1:]) if b - a >= 1 and (self.interval == INTERVAL or a < self.slowed_at)]
 
     def claims(self):
         return [claim for claim in self.asker.claims() if claim.kind == self.kind]

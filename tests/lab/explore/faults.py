@@ -2,9 +2,8 @@
 import contextlib
 import os
 import signal
-import time
 
-from lab import now
+from lab import now, sleep
 
 from .workloads import BACKEND_PORTS, Nginx, Process, Service
 
@@ -58,7 +57,7 @@ class Power(Action):
 
     def end(self):
         for i, name in enumerate(self.nodes[::-1] if self.variant < 0 else self.nodes):
-            time.sleep(abs(self.variant) if i == 1 else 0)
+            sleep(abs(self.variant) if i == 1 else 0)
             self.site.power_on(name)
 
 
@@ -70,12 +69,12 @@ class Shutdown(Action):
         nodes, end = self.awake(), now() + SHUTDOWN_TIME
         self.is_routine = not any(client.owner() in self.nodes for client in self.site.clients.values())
         for node in nodes:
-            node.sh("systemctl --no-block " + self.variant, check=False)  # The shutdown can kill the shell.
-        while any(node.machine.powered for node in nodes) and now() < end:
-            time.sleep(0.1)
+            node.begin_shutdown(self.variant)
+        while not all(node.has_halted() for node in nodes) and now() < end:
+            sleep(0.1)
         with self.site.power:
             for node in nodes:
-                self.site.note("%s: %s" % ("the shutdown hangs" if node.machine.powered else "halted", node.name))
+                self.site.note("%s: %s" % ("halted" if node.has_halted() else "the shutdown hangs", node.name))
                 self.site.lab.power_cut(node.machine)
 
     def end(self):
@@ -112,7 +111,7 @@ class HavendStop(Action):
 
     def begin(self):
         for node in self.awake():
-            node.sh("systemctl stop --no-block havend")
+            node.begin_stop()
 
     def end(self):
         self.site.start_havend(self.nodes)
@@ -121,6 +120,10 @@ class HavendStop(Action):
 class SystemUpgrade(Action):
     name, weight, targets, variants = "system-upgrade", 1, ANY_NODES, ("systemctl daemon-reexec", "systemctl restart dbus")
     is_routine = is_work = True
+
+    @staticmethod
+    def applies(s, workload):
+        return not s.get("simulated")
 
     def begin(self):
         for node in self.awake():

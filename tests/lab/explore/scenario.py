@@ -1,7 +1,8 @@
 """Generates a scenario from a seed. A scenario is a JSON object: the settings, the `workloads`, and a `history` of steps.
 
 A step is {"do": FAULT or COMMAND, "id", "on", "group", "variant", "wait"}, {"end": ID, "wait"} or {"calm": true}. `on` is relative to the
-node that serves the group at that moment. `wait` is a number of seconds, or "judge" to wait until the clients are served."""
+node that serves the group at that moment. `wait` is a number of seconds, or "judge" to wait until the clients are served.
+A scenario with `simulated` runs on the simulated clock, and ends with `quiet` seconds in which nothing may happen."""
 import copy
 import itertools
 import random
@@ -26,6 +27,10 @@ SETTINGS = {
     "start-time": [0, 4],
     "editor": ["Linux", "Linux", "Linux", "Windows"],
 }
+# What can run on the simulated clock. etcd is a Go program, and the providers' servers are threads that keep the real time.
+SIMULATED_SETTINGS = {**SETTINGS, "arbiter": ["witness", "none", "ping", "disk", "fence"], "provider": ["none"]}
+SIMULATED_WORKLOADS = ["everywhere", "process", "warm"]
+QUIET_TIME = 7200
 WAITS = [0, 0.3, 1, 4, 12, "judge", "judge", "judge", "judge"]
 
 
@@ -80,12 +85,14 @@ def generate_history(chance, s):
     return history
 
 
-def generate(seed):
+def generate(seed, simulated=False):
     chance = random.Random(seed)
+    settings, workloads = (SIMULATED_SETTINGS, SIMULATED_WORKLOADS) if simulated else (SETTINGS, sorted(WORKLOADS.keys() - {"mysql"}))
     while True:
-        s = {name: chance.choice(values) for name, values in SETTINGS.items()}
+        s = {name: chance.choice(values) for name, values in settings.items()}
+        s.update({"simulated": True, "quiet": QUIET_TIME} if simulated else {})
         s["arbiter"] = s["arbiter"] if s["nodes"] % 2 == 0 else "none"
-        s["workloads"] = chance.sample(sorted(WORKLOADS.keys() - {"mysql"}), chance.choice([1, 1, 2, 2, 3]))
+        s["workloads"] = chance.sample(workloads, chance.choice([1, 1, 2, 2, 3]))
         # MySQL and MariaDB share their port and their option file, so they take turns.
         s["workloads"] = ["mysql" if name == "mariadb" and seed % 2 and s["family"] == 4 else name for name in s["workloads"]]
         if is_valid(s):
@@ -102,15 +109,15 @@ def pairs(chosen):
     return set(itertools.combinations(chosen, 2))
 
 
-def valid_pairs():
+def valid_pairs(simulated):
     """The pairs that the generator produces, estimated from a sample."""
-    return set().union(*(pairs(choices(generate(seed))) for seed in range(10000)))
+    return set().union(*(pairs(choices(generate(seed, simulated))) for seed in range(10000)))
 
 
-def choose_seed(chance, covered):
+def choose_seed(chance, covered, simulated):
     """Returns the seed that covers most new pairs for the size of its cluster, of a few random ones."""
     def gain(seed):
-        s = generate(seed)
+        s = generate(seed, simulated)
         return len(pairs(choices(s)) - covered) / (s["nodes"] * len(s["workloads"]))
 
     return max((chance.randrange(1 << 32) for _ in range(40)), key=gain)
@@ -132,6 +139,7 @@ def without_group(s, index):
 def simpler(s):
     """Valid scenarios with one action, group, pause or setting less."""
     candidates = [without_actions(s, {step["id"]}) for step in s["history"] if "do" in step]
+    candidates += [{**s, "quiet": 0}] if s.get("quiet") else []
     candidates += [without_group(s, index) for index in range(len(s["workloads"]))]
     candidates += [{**s, "history": s["history"][:i] + s["history"][i + 1:]} for i, step in enumerate(s["history"]) if "calm" in step]
     candidates += [{**s, name: values[0]} for name, values in SETTINGS.items() if s[name] != values[0]]

@@ -28,14 +28,14 @@ def describe(s, result, path):
 class Search:
     """Appends each result to DIRECTORY/results, and writes each failure to DIRECTORY/NAME.json and NAME.txt."""
 
-    def __init__(self, directory, jobs, product=None):
-        self.directory, self.jobs, self.product = directory, jobs, product
+    def __init__(self, directory, jobs, product=None, simulated=False):
+        self.directory, self.jobs, self.product, self.simulated = directory, jobs, product, simulated
         os.makedirs(directory, exist_ok=True)
-        # The workers inherit these files.
-        installed(product)
-        for kind in WORKLOADS.values():
-            if kind.is_database and not kind.missing():
-                kind.template()
+        if not simulated:  # The workers inherit these files.
+            installed(product)
+            for kind in WORKLOADS.values():
+                if kind.is_database and not kind.missing():
+                    kind.template()
         self.pool = concurrent.futures.ProcessPoolExecutor(jobs, multiprocessing.get_context("fork"))
 
     def __enter__(self):
@@ -85,12 +85,12 @@ class Search:
         """Prefers scenarios with pairs of choices that no earlier one had. Ends early if DIRECTORY/stop exists."""
         chance, covered, end = random.Random(seed), self.covered(), now() + 60 * minutes
         while now() < end and not os.path.exists(os.path.join(self.directory, "stop")):
-            s = scenario.generate(scenario.choose_seed(chance, covered))
+            s = scenario.generate(scenario.choose_seed(chance, covered, self.simulated), self.simulated)
             covered |= scenario.pairs(scenario.choices(s))
             yield s
 
     def coverage(self):
-        valid = scenario.valid_pairs()
+        valid = scenario.valid_pairs(self.simulated)
         demanded = [each for result in self.results() for each in result.get("demanded", [])]
         return "%d scenarios in %s cover %.1f%% of %d pairs of choices; %.0f%% of the judgments of availability were excused" % (
             len(self.results()), self.directory, 100 * len(self.covered() & valid) / len(valid), len(valid),

@@ -7,6 +7,7 @@ import time
 
 from clouds import PROVIDERS
 from lab import now
+from lab.clock import from_wall
 from lab.etcd import Etcd
 from lab.haven import NAMES, haven_program
 from lab.server import Installed, Servers
@@ -15,6 +16,7 @@ from lab.tools import run
 from lab.witness import Witness
 
 from .client import Client
+from .plain import PlainNodes
 from .workloads import APP, BACKEND_PORTS, WORKLOADS, endpoint
 
 COMMAND_TIMEOUT = 400
@@ -26,6 +28,21 @@ class Node(Installed):
     def start(self):
         """havend waits for this, because its disks are mounted only after the boot."""
         self.sh("touch /run/mounted; systemctl start --no-block havend")
+
+    def install(self):
+        hosts = "".join("%s %s\\n" % (m.address["front"], m.name) for m in self.cluster.machines())
+        self.sh("printf '%s' >>/etc/hosts; ln -sfn /run /var/run; mkdir /var/lib/nginx" % hosts)
+        self.server.write("/etc/systemd/system/havend.service.d/disks.conf", "[Unit]\nConditionPathExists=/run/mounted\n")
+        self.sh("systemctl enable havend; haven init")
+
+    def begin_stop(self):
+        self.sh("systemctl stop --no-block havend")
+
+    def begin_shutdown(self, command):
+        self.sh("systemctl --no-block " + command, check=False)  # The shutdown can kill the shell.
+
+    def has_halted(self):
+        return not self.machine.powered
 
 
 class Nodes(Servers):
@@ -49,7 +66,7 @@ class Site:
         pathlib.Path(self.shared, "notify").write_text(NOTIFY, encoding="ascii")
         pathlib.Path(self.shared, "notify").chmod(0o755)
         pathlib.Path(self.shared, "notify.log").touch()
-        self.c = Nodes(lab, self.names, groups=[], watch=False, product=product)
+        self.c = (PlainNodes if lab.simulated else Nodes)(lab, self.names, groups=[], watch=False, product=product)
         self.nodes = self.c.nodes
         self.cloud = PROVIDERS[s["provider"]](lab) if s["provider"] != "none" else None
         self.backend, self.backend_processes = lab.add_machine("backend", 100, ["front"]), {}
@@ -127,12 +144,10 @@ class Site:
         server.wait_up()
         server.machine.add_disk("/mnt", mib=max(workload.disk_mib for workload in self.workloads))
         server.machine.add_disk("/var/lib", mib=48)
-        hosts = "".join("%s %s\\n" % (m.address["front"], m.name) for m in self.c.machines())
-        server.sh("printf '%s' >>/etc/hosts; ln -sfn /run /var/run; mkdir /var/lib/nginx" % hosts)
+        self.nodes[name].install()
         for workload in self.workloads:
             workload.install(server, name == "alpha")
-        server.write("/etc/systemd/system/havend.service.d/disks.conf", "[Unit]\nConditionPathExists=/run/mounted\n")
-        server.sh("systemctl enable havend; haven init; sync -f /mnt /var/lib")
+        server.sh("sync -f /mnt /var/lib")
 
     def restore_routes(self, name):
         self.lab.batch(self.c.machine(name).netns, ["route replace default via fd77::254 dev front"] * (self.s["family"] == 6))
@@ -227,7 +242,7 @@ class Site:
 
     def story(self):
         """The configuration, a timeline of the faults, the outages and haven's logs, and the last status."""
-        lines, midnight = list(self.timeline), now() - time.time() % 86400
+        lines, midnight = list(self.timeline), from_wall(time.time() // 86400 * 86400)
         for workload, client in self.clients.items():
             lines += [(begin, "CLIENT of %s: not served for %.1f s" % (workload.name, end - begin)) for begin, end in client.outages()]
         for name, node in self.nodes.items():

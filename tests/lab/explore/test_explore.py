@@ -3,6 +3,7 @@ import glob
 import json
 import os
 import select
+import threading
 import types
 
 import pytest
@@ -14,8 +15,9 @@ from explore.expectation import OTHER_NODE_INTERVAL, Expectation
 from explore.faults import CannotStart, DependencyDown, ServiceRestart
 from explore.search import Search, describe, missing
 from explore.site import Site
-from explore.trial import REDUNDANCY_TIME, run_scenario
+from explore.trial import AFTERMATH_TIME, REDUNDANCY_TIME, run_scenario
 from explore.workloads import Mirror, Process
+from lab import sleep
 from lab.ask import Claim
 
 CASES = sorted(glob.glob(os.path.join(os.path.dirname(__file__), "cases", "*.json")))
@@ -60,6 +62,10 @@ def test_fixed_seeds(tmp_path):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_generated_scenario(seed):
     check_passes(scenario.generate(seed))
+
+
+def test_scenario_on_the_simulated_clock():
+    check_passes({**scenario.generate(1, simulated=True), "quiet": 300})
 
 
 @pytest.mark.parametrize("workload", ["postgresql", "mariadb", "mirror"])
@@ -135,7 +141,23 @@ def firewall_on_beta(monkeypatch):
     monkeypatch.setattr(Process, "boot", lambda workload, server: server.name == "beta" and server.machine.run("nft", rules))
 
 
+def crash_in_the_quiet_time(monkeypatch):
+    slow_down = Client.slow_down
+
+    def crash(workload):
+        sleep(AFTERMATH_TIME + 5)
+        for machine in workload.site.c.machines():
+            machine.kill(workload.pids(machine))
+
+    def plant(client, interval):
+        slow_down(client, interval)
+        threading.Thread(target=crash, args=[client.workload], daemon=True).start()
+
+    monkeypatch.setattr(Client, "slow_down", plant)
+
+
 BROKEN = [
+    ("quiet", crash_in_the_quiet_time, plain_scenario("process", simulated=True, quiet=200, timing="profile = wan"), "a notification"),
     ("safety", asynchronous_commits, plain_scenario("postgresql", POWER_CUT), "are lost"),
     ("safety", commits_that_do_not_wait, plain_scenario("mariadb", POWER_CUT), "are lost"),
     ("safety", commits_that_do_not_wait, plain_scenario("mysql", POWER_CUT), "are lost"),

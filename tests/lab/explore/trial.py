@@ -1,10 +1,12 @@
-"""Runs one scenario, and judges it by six properties: safety, availability, recovery, truth, planned operations, and no harm."""
+"""Runs one scenario, and judges it by its properties: safety, availability, recovery, truth, planned operations, no harm, and quiet."""
 import itertools
+import os
 import re
-import time
+import subprocess
 
-from lab import Lab, now
+from lab import Lab, now, sleep
 from lab.health_rule import is_healthy
+from lab.simulated import SimulatedLab
 
 from .expectation import Expectation
 from .faults import ACTIONS
@@ -19,6 +21,10 @@ CATCH_UP_TIME = 40
 RESET_TIME = 5  # from the first new connection until the old ones have been reset
 TRACKING_TIME = 2  # for the other nodes to learn of a connection
 NOTIFICATION_TIME = 10  # from the end of a short incident until haven reports it
+AFTERMATH_TIME = 120  # for haven to report the last fault
+FAILBACK_TIME = 900  # for a failback that haven has delayed
+QUIET_INTERVAL = 20  # between two requests, and between two examinations of the status
+DESCRIPTORS_SLACK = 20  # for the checks that happen to run
 TICK = 0.5
 # The states in which haven may wait for an operator after all faults have ended and all commands have been undone.
 OPERATOR_CODES = {"release-unconfirmed", "waiting-for-latest-data", "data-in-doubt", "waiting-for-files", "mirror-diverged",
@@ -43,7 +49,7 @@ class Trial:
     # waiting
 
     def tick(self):
-        time.sleep(TICK)
+        sleep(TICK)
         self.site.attend()
         if now() > self.observed_at + 2:
             self.observe()
@@ -62,7 +68,7 @@ class Trial:
         end = now() + seconds
         while now() < end - TICK:
             self.tick()
-        time.sleep(max(0, end - now()))
+        sleep(max(0, end - now()))
 
     def unserved(self, workloads=None):
         return [w for w in (self.site.workloads if workloads is None else workloads) if not self.site.clients[w].is_served(self.changed_at)]
@@ -273,6 +279,48 @@ class Trial:
             if workload.loss is not None:
                 self.check_writes(workload)
 
+    # quiet
+
+    def survey(self):
+        """What must stay the same while nothing happens: the leader, the groups' nodes and epochs, and haven-core's processes."""
+        statuses = self.site.statuses()
+        if len(statuses) != self.s["nodes"] or not all(map(self.is_acceptable, statuses.values())):
+            codes = {p["code"] for status in statuses.values() for p in status["problems"] + status["unconfirmed"]}
+            raise Violation("quiet", "the cluster has become unhealthy: " + ", ".join(sorted(codes)))
+        return {name: (status["leader"], [(g["name"], g["node"], g["epoch"]) for g in status["groups"]])
+                for name, status in statuses.items()}
+
+    def count_descriptors(self):
+        """Of each haven-core, by its PID."""
+        return {pid: len(os.listdir("/proc/%d/fd" % pid)) for machine in self.site.c.machines() for pid in machine.pids("haven-core")}
+
+    def stay_quiet(self, seconds):
+        """Without a fault or a command, no request fails, nothing moves or restarts, and nobody is notified."""
+        self.calm_down()
+        self.check_safety()
+        self.site.note("quiet time")
+        end = now() + seconds
+        for client in self.site.clients.values():
+            client.slow_down(QUIET_INTERVAL)
+        sleep(AFTERMATH_TIME)
+        notified = len(self.site.notifications())
+        is_away = any(g["node"] not in ("", "alpha") for g in self.site.nodes["alpha"].status()["groups"])
+        sleep(min(FAILBACK_TIME, seconds / 2) if is_away and self.s["failback"] == "auto" else 0)
+        began, before, descriptors = now(), self.survey(), self.count_descriptors()
+        while now() < end:
+            sleep(QUIET_INTERVAL)
+            if (seen := self.survey()) != before:
+                raise Violation("quiet", "the cluster has changed from %s to %s" % (before, seen))
+        for workload, client in self.site.clients.items():
+            if client.failures and client.failures[-1][0] >= began:
+                self.fail("quiet", [workload], "a request failed at %.1f s" % (client.failures[-1][0] - self.site.began))
+        for line in self.site.notifications()[notified:]:
+            if line.split()[0] not in ("up", "resolved"):
+                raise Violation("quiet", "a notification without a cause: " + line)
+        later = self.count_descriptors()
+        if later.keys() != descriptors.keys() or any(later[pid] > count + DESCRIPTORS_SLACK for pid, count in descriptors.items()):
+            raise Violation("quiet", "haven-core has restarted or leaks descriptors: first %s, then %s" % (descriptors, later))
+
     # the history
 
     def resolve(self, step):
@@ -341,6 +389,8 @@ class Trial:
         if self.ok_since:
             self.check_healthy_cluster_survives()
         self.check_safety()
+        if self.s.get("quiet"):
+            self.stay_quiet(self.s["quiet"])
         self.site.c.check_end()
 
     def check_fault_is_seen(self):
@@ -358,7 +408,7 @@ class Trial:
 def run_scenario(s, product=None):
     """Returns {"property", "text", "story"}. The property is None if the scenario passed, and "lab" if it could not be run.
     A scenario that passed also has "demanded"; see Trial."""
-    with Lab(memory=True) as lab:
+    with SimulatedLab(seed=s["seed"]) if s.get("simulated") else Lab(memory=True) as lab:
         site = Site(lab, s, product)
         try:
             trial = Trial(site)
@@ -367,7 +417,7 @@ def run_scenario(s, product=None):
                     "story": site.story(), "demanded": trial.demanded}
         except Violation as violation:
             return {"property": violation.name, "text": str(violation), "story": site.story()}
-        except (AssertionError, OSError, RuntimeError) as error:
+        except (AssertionError, OSError, RuntimeError, subprocess.TimeoutExpired) as error:
             return {"property": "lab", "text": repr(error)[:2000], "story": site.story()}
         finally:
             for machine in lab.machines.values():

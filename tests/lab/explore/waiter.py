@@ -4,6 +4,7 @@ import struct
 import threading
 
 from lab import now
+from lab.clock import Event
 from lab.rtnl import enter_namespace
 
 RETRY_DELAY = 0.2
@@ -19,7 +20,7 @@ class Waiter:
 
     def __init__(self, machine, workload):
         self.machine, self.workload, self.current = machine, workload, None
-        self.ends = threading.Event()
+        self.ends = Event()
         threading.Thread(target=self.run, daemon=True).start()
         machine.lab.stopping.append(self.stop)
 

@@ -8,6 +8,7 @@ import socket
 import databases
 import mysql_servers
 from databases_hand import POSTGRESQL, missing
+from lab.clock import await_readable, connect
 from lab.server import UNITS, kept
 from lab.tools import run
 
@@ -65,9 +66,14 @@ class Workload:
         return True
 
     def request(self, line, timeout=TIMEOUT):
-        with socket.create_connection((self.address, self.port), timeout) as connection:
+        response, part = b"", None
+        with connect((self.address, self.port), timeout) as connection:
             connection.sendall((line + " HTTP/1.0\r\n\r\n").encode())
-            head, _, body = connection.makefile("rb").read().decode().partition("\r\n\r\n")
+            while part != b"":
+                await_readable(connection, timeout)
+                part = connection.recv(1 << 16)
+                response += part
+        head, _, body = response.decode().partition("\r\n\r\n")
         if head.split()[1:2] != ["200"]:
             raise OSError(head.partition("\r\n")[0] or "no response")
         return body
@@ -79,7 +85,7 @@ class Workload:
     @contextlib.contextmanager
     def begin_waiting(self):
         """Yields a socket on which the server sends nothing until it ends the connection."""
-        with socket.create_connection((self.address, self.port)) as connection:
+        with connect((self.address, self.port), TIMEOUT if self.site.lab.simulated else None) as connection:
             connection.sendall(self.wait_request)
             yield connection
 
@@ -121,7 +127,7 @@ class Warm(Process):
     def write(self, number):
         super().write(number)
         if number % 25 == 1:
-            self.idle = socket.create_connection((self.address, self.port), TIMEOUT)
+            self.idle = connect((self.address, self.port), TIMEOUT)
             self.idle.sendall(b"GET / HTTP/1.0\r\n\r\n")
 
 
