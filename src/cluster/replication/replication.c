@@ -327,6 +327,12 @@ void replication_update_groups(struct cluster *c)
 
 /* --- Instructions for the engine --- */
 
+/* If a reload has added the data to a running group, the owner might have none. A cleared set says nothing. */
+static bool may_have_primary(const struct assignment *a, uint8_t node)
+{
+        return node != NODE_NONE && (a->sync_set ? a->sync_set & node_bit(node) : a->serial != 0);
+}
+
 /* Returns the node to replicate from (replication rule K8). During a switchover, this is the old owner until
  * it has released the group.
  *
@@ -340,8 +346,8 @@ static uint8_t choose_upstream_node(const struct cluster *c, uint8_t g, const st
         if (version_compare(c->saved_version, c->committed.version) < 0)
                 return instructions->revision ? instructions->upstream : NODE_NONE;
         if (a->from != NODE_NONE && !is_self(c, a->from) && peer_holds_epoch(c, a->from, g, a->from_epoch))
-                return a->from;
-        return is_self(c, a->owner) ? NODE_NONE : a->owner;
+                return may_have_primary(a, a->from) ? a->from : NODE_NONE;
+        return !is_self(c, a->owner) && may_have_primary(a, a->owner) ? a->owner : NODE_NONE;
 }
 
 /* Returns whether this node's data may receive the group's first marker, the value by which haven later

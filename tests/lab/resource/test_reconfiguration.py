@@ -159,6 +159,20 @@ def test_resource(request, lab, attach, key):
     exercise(c, RESOURCES[key])
 
 
+@pytest.mark.parametrize("engine", databases_haven.ALL_ENGINES)
+def test_group_moves_to_the_data_of_an_added_database(lab, cluster, engine):
+    """Only alpha has data, and the group runs on beta."""
+    install_database(lab, engine)
+    c = witnessed_pair(lab, cluster)
+    c.start(timeout=PATIENCE)
+    trial = Reconfiguration(c)
+    trial.apply(NEIGHBORS[:1])
+    c.move_when_fit("trial", "beta")
+    trial.apply([RESOURCES[engine].section % "", NEIGHBORS[0]])
+    assert c.owner("trial") == "alpha"
+    assert "full copy" not in c["alpha"].log()
+
+
 @pytest.mark.parametrize("first", range(0, len(CHECKS), CHECKS_MAX - 1))
 def test_checks(lab, servers, first):
     """One more check stays throughout, so that haven-checker has no reason to exit."""
