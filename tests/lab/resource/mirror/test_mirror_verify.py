@@ -247,6 +247,29 @@ def test_touch_confirms_an_ambiguous_file(cluster):
     wait_cleared(s.c, DIFFER)
 
 
+def damage_manifest(path):
+    with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE)) as db:
+        assert db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0] == 0
+        page = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 'entry'").fetchone()[0]
+    with open(path, "r+b") as f:
+        f.seek((page - 1) * 4096)
+        f.write(bytes(4096))
+
+
+def test_a_manifest_that_is_damaged_again_is_reported(cluster):
+    s = Site(cluster, settings="scrub = off")
+    write(s, "first")
+    damage_manifest(manifest(s, "alpha"))
+    restart_mirror(s, "alpha")
+    write(s, "second")
+    assert "is damaged; rebuilding it" in s.c["alpha"].log()
+    damage_manifest(manifest(s, "alpha"))
+    s.sh("alpha", "echo later >third")
+    wait_problem(s.c, "mirror-manifest-damaged", node="alpha")
+    wait_cleared(s.c, "mirror-manifest-damaged")
+    s.wait_alike("alpha")
+
+
 def test_a_damaged_manifest_is_rebuilt_without_a_failover(cluster):
     s = Site(cluster, settings="scrub = off")
     s.sh("alpha", "for i in $(seq 2000); do echo $i >f$i; done")
@@ -256,12 +279,7 @@ def test_a_damaged_manifest_is_rebuilt_without_a_failover(cluster):
         path = manifest(s, node)
         if node == "beta":  # A running replica is almost always in a transaction, which blocks the checkpoint.
             s.c[node].stop()
-        with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE)) as db:
-            assert db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0] == 0
-            page = db.execute("SELECT rootpage FROM sqlite_master WHERE name = 'entry'").fetchone()[0]
-        with open(path, "r+b") as f:
-            f.seek((page - 1) * 4096)
-            f.write(bytes(4096))
+        damage_manifest(path)
         if node == "beta":
             s.c[node].start()
         else:

@@ -390,7 +390,7 @@ def test_the_readiness_check_compares_the_disk_with_the_settings(machines, tmp_p
     beta, = machines("beta", image=tmp_path / "other")
     assert "kernel does not support nosuchfs" in not_ready(beta, fstype="nosuchfs") or os.path.exists("/proc/modules")
     (tmp_path / "alpha").symlink_to("absent")
-    assert "dangling symbolic link" in not_ready(alpha)
+    assert "filesystem-mount-point-unusable::" in not_ready(alpha) and "dangling symbolic link" in not_ready(alpha)
 
 
 @pytest.mark.skipif(not shutil.which("lvm"), reason="lvm2 is not installed")
