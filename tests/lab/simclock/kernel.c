@@ -250,7 +250,7 @@ static long load_bpf_program(union bpf_attr *attributes, long size)
         by_id.map_id = simclock_get()->bpf_map_id;
         int map = (int)REAL(syscall)(SYS_bpf, BPF_MAP_GET_FD_BY_ID, &by_id, sizeof(by_id));
         const struct bpf_insn read_clock[] = {
-                {.code = BPF_LD | BPF_DW | BPF_IMM, .src_reg = BPF_PSEUDO_MAP_VALUE, .imm = map},
+                {.code = BPF_LD | BPF_DW, .src_reg = BPF_PSEUDO_MAP_VALUE, .imm = map},
                 {0},
                 {.code = BPF_LDX | BPF_DW | BPF_MEM},
                 {.code = BPF_JMP | BPF_EXIT}};
