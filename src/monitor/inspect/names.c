@@ -48,14 +48,14 @@ static const char *find_missing(json_t *tree, const char *own, const char *other
         json_auto_t *present = json_object();
         const char *name, *directory = "";
         char hash[HASH_LENGTH + 1] = "";
+        size_t index = 0;
         json_t *entry;
 
         for (size_t i = 0, length = strlen(other); i + HASH_LENGTH <= length; i += HASH_LENGTH)
                 json_object_set_new(present, memcpy(hash, other + i, HASH_LENGTH), json_true());
         json_object_foreach(tree, name, entry)
         {
-                memcpy(hash, own, HASH_LENGTH);
-                own += HASH_LENGTH;
+                memcpy(hash, own + HASH_LENGTH * index++, HASH_LENGTH);
                 if (json_object_get(present, hash))
                         continue;
                 if (!json_has_string(entry, "type", "directory"))

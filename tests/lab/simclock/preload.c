@@ -275,9 +275,9 @@ static struct simclock_slot *begin_sleep(int64_t due)
                 /* Programs reset all signals, for example after fork(). */
                 sigaction(SIMCLOCK_WAKE, &(struct sigaction){.sa_handler = on_wake, .sa_flags = SA_RESTART},
                           NULL);
+                c->slot[i].rank = simclock_program_digest();
+                c->slot[i].due = due;
                 slot = &c->slot[i];
-                slot->rank = simclock_program_digest();
-                slot->due = due;
         }
         if (atomic_exchange(&c->doorbell, 0))
                 REAL(syscall)(SYS_futex, &c->doorbell, FUTEX_WAKE, 1, NULL, NULL, 0);
@@ -334,7 +334,7 @@ static bool is_spinning(void)
 
 static int wait_until(const struct wait *w, int64_t end)
 {
-        int r, error;
+        int r = 0, error = 0;
 
         if (end <= now()) {
                 run_timers();

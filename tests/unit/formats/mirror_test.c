@@ -33,7 +33,7 @@ __attribute__((format(printf, 1, 2))) static void note(const char *format, ...)
 static struct channel_secret derive_secret(void)
 {
         char error[KEY_ERROR_SIZE], password[KEY_REPLICATION_PASSWORD_SIZE];
-        struct channel_secret secret;
+        struct channel_secret secret = {0};
         struct keyring keys;
 
         assert_int_equal(key_load(recording_save(recording_get(STREAM, "cluster-key"), "key"), &keys, error),

@@ -153,8 +153,14 @@ static void assert_included(json_t *recorded, json_t *written, const char *name)
             json_array_size(recorded) != json_array_size(written) ||
             (!json_is_object(recorded) && !json_is_array(recorded) && !json_equal(recorded, written)))
                 fail_msg("the member \"%s\" is missing or has changed", name);
-        json_object_foreach(recorded, key, value) assert_included(value, json_object_get(written, key), key);
-        json_array_foreach(recorded, i, value) assert_included(value, json_array_get(written, i), name);
+        json_object_foreach(recorded, key, value)
+        {
+                assert_included(value, json_object_get(written, key), key);
+        }
+        json_array_foreach(recorded, i, value)
+        {
+                assert_included(value, json_array_get(written, i), name);
+        }
 }
 
 void assert_json_as_recorded(struct recording r, const char *text, size_t size)

@@ -6,6 +6,7 @@
 #include "daemon/core/config/admin.h"
 #include "daemon/core/group/connections.h"
 #include "daemon/core/problems/inspection.h"
+#include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
@@ -54,6 +55,13 @@ bool core_connections_write_post(struct core *of, int node, struct writer *w)
         return false;
 }
 void core_connections_read_post(int node, struct reader *r)
+{
+}
+bool core_missing_files_write(int node, struct writer *w)
+{
+        return false;
+}
+void core_missing_files_read(struct core *of, int node, struct reader *r)
 {
 }
 enum node_state node_is_online(const struct cluster *c, uint8_t node, instant now, char *text, size_t size);

@@ -2,6 +2,7 @@
 #include "daemon/core/core.h"
 
 #include "base/text.h"
+#include "daemon/core/group/killed_jobs.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -87,6 +88,14 @@ void core_status_file_write(struct core *c)
 
 void core_log_event(struct core *c, const char *kind, enum reason_code code, const char *subject,
                     unsigned alert, const char *text)
+{
+}
+
+void core_log_killed_job(struct core *c, const char *name, const char *program)
+{
+}
+
+void core_log_remaining_jobs(struct core *c, const char *name, const char *path)
 {
 }
 
