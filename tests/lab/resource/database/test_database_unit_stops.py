@@ -24,15 +24,19 @@ def havend_dead(s, name):
     s.sh(name, "systemctl start havend")
 
 
+def send_signal(pids, number):
+    """Some of haven's helpers run only for a moment."""
+    for pid in pids:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
 @contextlib.contextmanager
 def havend_hung(s, name):
     pids = [pid for pid, process in s.c.machine(name).processes().items() if process[1].startswith("haven")]
-    for pid in pids:
-        os.kill(pid, signal.SIGSTOP)
+    send_signal(pids, signal.SIGSTOP)
     yield
-    for pid in pids:
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGCONT)
+    send_signal(pids, signal.SIGCONT)
 
 
 @contextlib.contextmanager
