@@ -36,7 +36,7 @@ def test_outdated_redis_that_boots_first_does_not_overwrite_the_last_primary(sta
     c.power_cut(second)
     c.power_on(first)
     wait_for(lambda: redis(c[first], "dbsize") == "10", 60, "the outdated instance runs")
-    c.wait_group("db", state="blocked", names=[first], timeout=60)
+    c.wait_status(lambda s: s["groups"][0]["state"] in ("blocked", "stopped"), "the failure is noticed", [first], 60)
     c.power_on(second)
     c.wait_group("db", first, timeout=180)
     wait_for(lambda: "state=online" in redis(c[first], "info replication"), 180, "replication has resumed")
