@@ -72,7 +72,7 @@ Acknowledging or silencing a watched service also removes its failure from *have
 
 # EVENTS
 
-An alert with *on* receives every event of the listed types at once, including consequences and planned work, unless the subject is
+An alert that lists types in *on* receives every such event at once, including consequences and planned work, unless the subject is
 silenced. With both *down* and *problem*, it can report one failure twice. Reminders and acknowledgments apply as above, and so does
 flapping if the list has that type. With *unacknowledged*, the alert reports incidents instead of events.
 
@@ -213,8 +213,10 @@ types.
 	- *problem*: *haven health* has a new problem; see *EVENTS*.
 	- *resolved*: that problem has cleared.
 
-	Default: the alert reports *INCIDENTS*, and the types *split*, *blocked* and *fenced*. A list of all types except *problem* and
-	*resolved* means the same.
+	The single value *incidents* selects the *INCIDENTS*, and the types *split*, *blocked* and *fenced*.
+
+	Default: the incidents and, for *alert exec*, every start and move of a group. A list of all types except *problem* and *resolved*
+	means the same.
 
 *for* = _LIST_
 	Restricts the alert to the listed watches, services (_WATCH_:_SERVICE_), groups and nodes. Default: all subjects.
@@ -249,6 +251,10 @@ types.
 ## alert exec
 
 Runs a program as root for each notification, which is delivered if the program exits with status 0. Use *runuser*(1) to change the user.
+
+Without *on* and *unacknowledged*, the program is also called at once for every move of a group (*moved*) and every start (*up* with the
+event *group-started*, where *HAVEN_NODE* is the group's node). A silence does not withhold these calls. Set *on = incidents* for a program
+that notifies a person.
 
 The program receives these variables in its environment, and also on standard input as NAME=value lines:
 

@@ -68,9 +68,9 @@
 #define SECTION_CACHE_SIZE 64 /* Cache size; there are about forty types of section. */
 
 static const char *const schema_lease_gate_policies[] = {"try", "require", "off", NULL};
-const char *const schema_alert_events[] = {"down",    "up",       "moved",    "split",  "blocked",
-                                           "failing", "flapping", "fenced",   "quorum", "acknowledged",
-                                           "unknown", "problem",  "resolved", NULL};
+const char *const schema_alert_events[] = {"down",    "up",       "moved",    "split",     "blocked",
+                                           "failing", "flapping", "fenced",   "quorum",    "acknowledged",
+                                           "unknown", "problem",  "resolved", "incidents", NULL};
 static const char *const schema_mail_tls_modes[] = {"try", "require", "off", NULL};
 static const char *const webhook_styles[] = {"haven",   "slack",       "mattermost", "teams",
                                              "discord", "google-chat", NULL};

@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/parse.h"
+#include "config/alert.h"
 #include "config/parser/argv.h"
 #include "config/validate/validate.h"
 
@@ -181,6 +182,11 @@ static void validate_alert(struct config_tree *t, const struct config *c, size_t
                 config_error(t, a->place,
                              "alert %s: the bearer token would be sent unencrypted; use an https:// URL",
                              a->name);
+        if (a->on & ALERT_ON_INCIDENTS && a->on != ALERT_ON_INCIDENTS)
+                config_error(
+                        t, a->place,
+                        "alert %s: 'incidents' cannot be combined with other values of 'on'; use two alerts",
+                        a->name);
         if (a->body && a->style != WEBHOOK_HAVEN)
                 config_error(t, a->place,
                              "alert %s: both 'body' and 'style' define the request; remove one of them",

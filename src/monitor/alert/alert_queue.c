@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/problem/types.h"
 #include "base/text.h"
+#include "config/alert.h"
 #include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_history.h"
 #include "monitor/alert/pending_order.h"
@@ -210,7 +211,8 @@ void alert_queue_put(struct alert_queue *queue, int alert, struct notification n
         text_copy(n.alert, sizeof(n.alert), a->name);
         text_sanitize(n.summary);
         text_sanitize(n.text);
-        text_copy(n.node, sizeof(n.node), queue->config->node[queue->self].name);
+        if (!n.node[0])
+                text_copy(n.node, sizeof(n.node), queue->config->node[queue->self].name);
         if (alert_state_count(queue->alert_state, ALERT_RECORD_NOTIFICATION) >= ALERT_QUEUE_CAPACITY)
                 drop_least_important_notification(queue);
         int error = alert_state_put(queue->alert_state, key, ALERT_RECORD_NOTIFICATION, bytes,
@@ -254,7 +256,8 @@ void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, cons
                 const struct config_alert *a = &queue->config->alert[i];
 
                 text_format(own, sizeof(own), "%s %s", a->name, id ? id : "");
-                if (a->on & on && alert_matches_subject(a, subject) && a->unacknowledged.us == 0)
+                if (config_alert_get_types(a) & on && alert_matches_subject(a, subject) &&
+                    a->unacknowledged.us == 0)
                         alert_queue_add(queue, i, on, kind, subject, text, id ? own : NULL);
         }
 }
@@ -606,7 +609,7 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
                                                                                     : capacity;
                 int64_t age =
                         waiting > 0 ? instant_wall_clock_us() - alert_pending_oldest_time(list, waiting) : 0;
-                span gather = queue->hold && a->on == ALERT_DEFAULT_EVENTS && a->gather.us > 0
+                span gather = queue->hold && config_alert_reports_all_incidents(a) && a->gather.us > 0
                                       ? span_max(a->gather, HOLD_MAX)
                                       : a->gather;
 

@@ -61,7 +61,8 @@ void alert_queue_reload(struct alert_queue *queue, const struct config *config, 
  * is NULL, a unique one is generated. */
 void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
                      const char *text, const char *id);
-/* Like alert_queue_add(), but takes a prepared notification. Sets its alert, node and time. */
+/* Like alert_queue_add(), but takes a prepared notification. Sets its alert, its time and, if that is
+ * empty, its node. */
 void alert_queue_put(struct alert_queue *queue, int alert, struct notification n, const char *id);
 /* Returns true if the alert's `for` setting selects `subject`. */
 bool alert_matches_subject(const struct config_alert *a, const char *subject);

@@ -1,5 +1,6 @@
 /* Decides which alert is notified of which monitored service, and when. Handles dependencies, flapping and
  * reminders. Runs in haven-core. */
+#include "config/alert.h"
 #include "monitor/watch/watch_internal.h"
 
 #include <stdio.h>
@@ -163,7 +164,7 @@ static void send_notification(const struct notify_context *ctx, struct watch_tar
         struct watch_notification notice = {.alert = alert, .event = on, .target = t};
         char name[WATCH_TARGET_NAME_SIZE];
 
-        if ((a->on & on) == 0)
+        if ((config_alert_get_types(a) & on) == 0)
                 return;
         snprintf(notice.id, sizeof(notice.id), "%s %s %s %lld.%u", a->name, config_alert_event_name(on),
                  watch_target_name(ctx->w, t, name), (long long)about_us,
@@ -193,7 +194,7 @@ static void notify_matching_alerts(const struct notify_context *ctx, struct watc
                 const struct config_alert *a = &ctx->w->config->alert[i];
 
                 if (!watch_alert_applies_to(ctx->w, a, t) ||
-                    (s.failure == ALERT_UNKNOWN && !(a->on & ALERT_UNKNOWN)))
+                    (s.failure == ALERT_UNKNOWN && !(config_alert_get_types(a) & ALERT_UNKNOWN)))
                         continue;
                 if (s.failure && !acknowledged &&
                     !period_list_contains(a->period, a->period_count, ctx->time->weekday, ctx->time->minute))

@@ -21,6 +21,11 @@ AFTERMATH = 15
 Notification = collections.namedtuple("Notification", "at type kind subject text")
 
 
+def select(settings):
+    """The settings of an alert, which reports only incidents unless they have `on`. None gives haven's default."""
+    return "" if settings is None else settings if "on =" in settings else settings + "  on = incidents"
+
+
 class Receiver:
     """An alert that records each notification with its time on the lab's clock. Add `section` to the configuration."""
 
@@ -28,7 +33,7 @@ class Receiver:
         self.path = os.path.join(lab.directory, name)
         script = program(lab, name + ".sh", '#!/bin/bash\necho "$EPOCHREALTIME $HAVEN_ALERT $HAVEN_EVENT ${HAVEN_SUBJECT:--} '
                          '${HAVEN_TEXT//$\'\\n\'/ }" >>%s\n' % self.path)
-        self.section = "alert exec { name = %s  command = %s  %s }\n" % (name, script, settings)
+        self.section = "alert exec { name = %s  command = %s  %s }\n" % (name, script, select(settings))
 
     def all(self):
         return [Notification(from_wall(float(at)), *rest) for at, *rest in (line.split(" ", 4) for line in lines(self.path))]
@@ -42,4 +47,4 @@ def recorder(lab, name, settings=""):
     """Returns an alert section, and a function that returns its notifications as "TYPE KIND SUBJECT"."""
     path = os.path.join(lab.directory, name)
     command = "/bin/sh -c 'echo $HAVEN_ALERT $HAVEN_EVENT $HAVEN_SUBJECT >>%s'" % path
-    return 'alert exec { name = %s  command = "%s"  %s }\n' % (name, command, settings), lambda: lines(path)
+    return 'alert exec { name = %s  command = "%s"  %s }\n' % (name, command, select(settings)), lambda: lines(path)

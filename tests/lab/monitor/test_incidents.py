@@ -306,7 +306,7 @@ def test_restart_in_place_is_one_mail(lab, cluster, post):
 @pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("old_node_leads", [True, False])
 def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_leads, variable):
-    program, received = recorder(lab, "program")
+    program, received = recorder(lab, "program", None)
     c = cluster(service="process", extra=program)
     c["beta"].program = earlier_havend(variable)
     start(c)

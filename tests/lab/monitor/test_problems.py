@@ -16,7 +16,7 @@ from lab.watched import CHECK, WEB, leader, lines
 ALERTS = """
 web { address = {127.0.0.1} }
 alert exec { name = list  on = {problem, resolved}  command = "%(directory)s/record %(directory)s/list" }
-alert exec { name = usual  command = "%(directory)s/record %(directory)s/usual" }
+alert exec { name = usual  on = incidents  command = "%(directory)s/record %(directory)s/usual" }
 """
 
 

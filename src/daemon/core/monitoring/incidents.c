@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "config/alert.h"
 #include "daemon/core/problems/problems.h"
 
 #include <stdlib.h>
@@ -235,7 +236,7 @@ void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p)
 /* Returns whether the alert gets the failures and recoveries of incidents, rather than events. */
 static bool follows_incidents(const struct config_alert *a)
 {
-        return a->on == ALERT_DEFAULT_EVENTS || a->unacknowledged.us > 0;
+        return config_alert_reports_all_incidents(a) || a->unacknowledged.us > 0;
 }
 
 static void notify_event(struct monitoring *mon, const struct problem *identity, struct notification n)
@@ -250,11 +251,24 @@ static void notify_event(struct monitoring *mon, const struct problem *identity,
                 bool is_singular = n.event & (ALERT_SPLIT_BRAIN | ALERT_FENCED | ALERT_BLOCKED);
                 bool is_awaited = n.event & (ALERT_UP | ALERT_RESOLVED) && i.state.notify_state[k].notified;
 
-                if (a->on & n.event && alert_matches_subject(a, n.subject) && (!silenced || is_awaited) &&
+                if (config_alert_get_types(a) & n.event && alert_matches_subject(a, n.subject) &&
+                    (!silenced || is_awaited) &&
                     (is_singular ? a->unacknowledged.us == 0
-                                 : !follows_incidents(a) && !(i.state.flapping && a->on & ALERT_FLAPPING)))
+                                 : !follows_incidents(a) &&
+                                           !(i.state.flapping && config_alert_get_types(a) & ALERT_FLAPPING)))
                         alert_queue_put(mon->alert_queue, k, n, NULL);
         }
+}
+
+/* A program can act on the location of a group, for example to update DNS, so no silence withholds these events. */
+static void notify_group_followers(struct monitoring *mon, const struct notification *n)
+{
+        const struct config *c = mon->core->config;
+
+        for (int k = 0; k < (int)c->alert_count; k++)
+                if (config_alert_follows_groups(&c->alert[k]) &&
+                    alert_matches_subject(&c->alert[k], n->subject))
+                        alert_queue_put(mon->alert_queue, k, *n, NULL);
 }
 
 void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n)
@@ -368,6 +382,8 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
         text_format(n.summary, sizeof(n.summary), "%s%s%.*s", subject, subject[0] ? ": " : "",
                     (int)strcspn(text, ";"), text);
         notify_event(mon, &identity, n);
+        if (on == ALERT_MOVED || strcmp(kind, cluster_log_event_type_name(EVENT_GROUP_STARTED)) == 0)
+                notify_group_followers(mon, &n);
         /* The other failures of a node last long enough to be problems. */
         if (code == CODE_FAILOVER || code == CODE_NODE_UNREACHABLE)
                 begin_for_unreachable_nodes(mon);
@@ -557,6 +573,17 @@ void monitoring_describe_impact(void *user, const struct notification *lead, cha
                 text_format(text + n, size - n, " (and %d more)", count - 1);
 }
 
+/* A program takes the node of `group-started` for the location of the group, but the leader ends an incident. */
+static void set_serving_node(const struct core *core, struct notification *n)
+{
+        int group = config_find_group(core->config, n->subject);
+        uint8_t node =
+                group < 0 ? NODE_NONE : cluster_serving_node(core->cluster, (uint8_t)group, instant_now());
+
+        if (node != NODE_NONE)
+                text_copy(n->node, sizeof(n->node), core->config->node[node].name);
+}
+
 /* Returns the notification of this type about the incident. */
 static struct notification compose(const struct monitoring *mon, const struct cluster_incident *i,
                                    unsigned type)
@@ -572,6 +599,8 @@ static struct notification compose(const struct monitoring *mon, const struct cl
                           strcmp(i->kind, "group-broken") == 0 ? "group-restarted"
                           : strcmp(i->kind, "check-down") == 0 ? "check-up"
                                                                : get_type(p)->recovery_kind);
+        if (type == ALERT_UP && text_starts_with(n.kind, "group-"))
+                set_serving_node(mon->core, &n);
         if (type & (ALERT_UP | ALERT_RESOLVED))
                 return n;
         text_copy(n.kind, sizeof(n.kind), type == ALERT_PROBLEM ? "problem" : i->kind);
@@ -601,7 +630,7 @@ static void send_notification(struct monitoring *mon, const struct cluster_incid
         text_format(id, sizeof(id), "%s %u %llx %lld %lld.%u", a->name, type,
                     (unsigned long long)incident_key(&i->problem), (long long)i->problem.since_us,
                     (long long)i->state.transition_at[0].us, i->state.notify_state[alert].reminder_count);
-        if (type & a->on || (type && a->on == ALERT_DEFAULT_EVENTS))
+        if (type & config_alert_get_types(a) || (type && config_alert_reports_all_incidents(a)))
                 alert_queue_put(mon->alert_queue, alert, compose(mon, i, type), id);
 }
 
@@ -633,8 +662,10 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
 {
         const struct config_alert *a = &mon->core->config->alert[alert];
         const struct problem *p = &i->problem;
-        unsigned failure = get_type(p)->failure & a->on ? get_type(p)->failure : ALERT_PROBLEM;
-        bool muted = i->state.flapping && a->on & ALERT_FLAPPING, follows = follows_incidents(a);
+        unsigned failure =
+                get_type(p)->failure & config_alert_get_types(a) ? get_type(p)->failure : ALERT_PROBLEM;
+        bool muted = i->state.flapping && config_alert_get_types(a) & ALERT_FLAPPING,
+             follows = follows_incidents(a);
         struct incident_status s = {.now = wall_now(),
                                     .since = {p->since_us},
                                     .failure = i->failing ? failure : 0,
@@ -643,7 +674,7 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
         instant failed_at = i->state.transition_at[0];
 
         if (!alert_matches_subject(a, monitoring_problem_subject(p)) ||
-            !(failure & a->on || a->on == ALERT_DEFAULT_EVENTS))
+            !(failure & config_alert_get_types(a) || config_alert_reports_all_incidents(a)))
                 return;
         unsigned due = incident_next_notification(&i->state, mon->core->config, alert, &s);
         if (due == ALERT_UP) {
@@ -679,7 +710,8 @@ static void announce(struct monitoring *mon, struct cluster_incident *i)
                 notify_alert(mon, i, k);
                 if (is_first && i->state.flapping && i->state.notify_state[k].notified)
                         send_notification(mon, i, k, ALERT_FLAPPING);
-                if (is_first && a->on == ALERT_DEFAULT_EVENTS && a->unacknowledged.us == 0 && !a->body)
+                if (is_first && config_alert_reports_all_incidents(a) && a->unacknowledged.us == 0 &&
+                    !a->body && !config_alert_follows_groups(a))
                         send_moves(mon, i, k);
         }
 }
