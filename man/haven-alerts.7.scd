@@ -82,24 +82,34 @@ not report it.
 
 # BATCHING AND RATE LIMITS
 
-Only *mail* and *webhook* alerts collect notifications; see *gather*.
+Only *mail* and a *webhook* without *body* combine notifications into one message; see *gather*.
 
-Beyond the rate limit *most*, notifications wait and are then combined into one message. Informational ones (*up*, *moved*, *acknowledged*
-and *resolved*) can use only three quarters of the limit, and are sent after those about failures.
+Notifications are sent in the following order, except that those about one object keep their sequence:
+
+. An outage, its acknowledgment and its end. The rate limit *most* does not delay these.
+. Lost redundancy. Beyond the limit, one such message is sent each minute.
+. Other failures, and reminders. Beyond the limit, they wait.
+. The informational types *up*, *moved*, *acknowledged* and *resolved*, which can use only three quarters of the limit.
 
 # DELIVERY, RETRIES AND FAILOVER
 
 A notification is stored on disk until it has been delivered, and is copied to the other nodes in network heartbeats. The leader delivers.
 If it fails, or has no connection after 4 s, each other online node tries in turn. If all fail, the leader retries after one second, and
-doubles the delay up to 15 minutes. *haven status* shows the undelivered notifications with the reason.
+doubles the delay up to 15 minutes. A new outage ends that delay. *haven status* shows the undelivered notifications with the reason.
+
+If a webhook replies with Retry-After, all nodes wait for that time, even with an outage. The wait ends after an hour, or at a reload.
 
 A new leader waits at least one second, so that the previous leader can report what it has delivered. Serial and disk links do not carry
 notifications. A node that has had no network link to a leader for ten seconds reports what it sees itself.
 
-A permanently rejected message is not sent again. For mail, that is a 5xx reply after the body; for a webhook, a 4xx status that refers to
-the content, such as 400 or 413. haven splits a rejected batch to find the offending notification, and sends a reference to *haven events*
-in its place. If a mail server temporarily rejects one recipient, the others still receive the mail, and haven retries that recipient for
-five days. Rejections appear in the log and as events.
+A receiver rejects the content of a message with a 5xx reply after the body of a mail, or with an HTTP status such as 400 or 413. haven then
+splits the message to find the offending notification, and sends a reference to *haven events* in its place. If that is rejected too, haven
+retries as above: an open incident until it is accepted, and other notifications for five days. Rejections appear in the log and as events.
+
+A notification that is rejected, or for which a program fails, does not block the others: each retry also tries one of them. For 15 minutes,
+a failure holds back the later notifications of its incident. If one of those is accepted afterwards, it replaces the failure.
+
+If a mail server temporarily rejects one recipient, the others still receive the mail, and haven retries that recipient for five days.
 
 If the leader fails within about one heartbeat interval after a delivery, the next leader delivers the notification again. The duplicate has
 the same Message-ID or *HAVEN_ID*.
@@ -107,8 +117,8 @@ the same Message-ID or *HAVEN_ID*.
 A node that takes over the monitoring continues the counts and times for *after*, *every*, *most* and *flapping*. The times are wall-clock
 times, so a reminder comes early or late if the clocks differ.
 
-At most 512 notifications can be pending. When the queue is full, haven drops first a mail that waits only for one recipient, then the
-oldest informational notification, and last the oldest failure. Each drop is logged, and counted in *HAVEN_DROPPED*.
+At most 512 notifications can be pending. When the queue is full, the alert with the most notifications loses a mail that waits only for one
+recipient, or else the oldest of its least urgent notifications. Each drop is logged, and counted in *HAVEN_DROPPED*.
 
 # READINESS CHECKS
 
@@ -116,8 +126,8 @@ Any node may have to deliver, so every node tests each alert at startup, after a
 If it fails, *haven health* lists the problem *alert-not-ready*. The test verifies the following:
 
 - *exec* and *mon*: the program and its interpreter are executable. The program is not run.
-- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient with an ASCII address. A refused login doubles
-  the interval, up to 15 minutes.
+- *mail*: the server accepts the connection, TLS, the login, the sender and each recipient with an ASCII address. With *user*, the test goes
+  beyond TLS only at startup, after a reload, and once an hour. A failure at or after the login doubles the interval, up to 15 minutes.
 - *webhook*: the host accepts a connection and, for https, has a valid certificate. No request is sent, so a wrong path or token is not
   detected. For http through a *proxy*, only the connection to the proxy is tested.
 - *journal*: the journal or syslog is listening.
@@ -273,7 +283,8 @@ The program receives these variables in its environment, and also on standard in
 
 ## alert mail
 
-Sends notifications by SMTP.
+Sends notifications by SMTP. haven cannot log in with OAuth. If your provider accepts no password, use its relay for known IP addresses, a
+local mail server that supports OAuth, or a webhook.
 
 *to* = _LIST_
 	Recipients, such as "ops@example.org" or "Night Shift <night@example.org>". Required.

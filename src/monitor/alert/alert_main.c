@@ -8,7 +8,7 @@
  * The exit status is 0 if the message was delivered, 3 if the recipient rejected this message permanently,
  * and any other value if a later attempt may succeed. The first line on standard output gives the reason for
  * a failure. With status 0, that line is a warning, and any further lines list the mail addresses that should
- * be retried later.
+ * be retried later. After a failure, a second line "retry-after SECONDS" gives the wait that the server requests.
  *
  * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
 #include "base/child/sandbox.h"
@@ -242,7 +242,12 @@ static int call_webhook(struct alert_message *m)
         bool words = answer.excerpt[0] != '\0' && answer.excerpt[0] != '<';
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
                words ? text_sanitize(redact_secrets(answer.excerpt)) : "");
-        return is_permanent_http_error(status) ? ALERT_EXIT_REJECTED : ALERT_EXIT_RETRY_LATER;
+        curl_off_t retry_after_s = 0;
+        curl_easy_getinfo(m->curl, CURLINFO_RETRY_AFTER, &retry_after_s);
+        if (retry_after_s > 0)
+                printf("retry-after %lld\n", (long long)retry_after_s);
+        return is_permanent_http_error(status) && retry_after_s <= 0 ? ALERT_EXIT_REJECTED
+                                                                     : ALERT_EXIT_RETRY_LATER;
 }
 
 /* --- System log --- */

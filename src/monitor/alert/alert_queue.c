@@ -6,74 +6,28 @@
 #include "base/duration.h"
 #include "base/handle.h"
 #include "base/log.h"
-#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/alert.h"
-#include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_history.h"
-#include "monitor/alert/pending_order.h"
+#include "monitor/alert/queue_internal.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
-
-/* The delivery state of one alert, or of one mail recipient that is retried separately from the others. The
- * state is looked up by the alert's name, so that it survives a reload. */
-struct alert_destination {
-        struct alert_queue *queue;
-        struct alert_destination *next;
-        char name[NAME_SIZE];
-        /* The single recipient, or empty for all recipients of the alert. */
-        char recipient[NOTIFICATION_RECIPIENT_SIZE];
-        struct delivery *delivery; /* The delivery in progress, or NULL. */
-        uint64_t batch[DELIVERY_BATCH_MAX];
-        size_t count; /* Number of keys in `batch`. Retries use the same batch. */
-        /* Reduced batch size, used to find out which notification of a rejected message caused the rejection.
-         * 0 means no reduction. */
-        size_t batch_limit;
-        /* The batch is one notification that was rejected, and is being sent again without its text. */
-        bool omit_text;
-        /* The first notification of the latest batch. After a failed delivery, the next attempt starts with
-         * the notification that follows it in the queue. */
-        struct alert_pending last_attempted;
-        span retry_delay; /* Current retry delay, or zero if the last attempt succeeded. */
-        instant retry_at;
-        unsigned dropped; /* Notifications dropped since the last successful delivery. */
-        instant dropped_at;
-        /* On the leader: the version of the record that names another node to deliver. */
-        uint64_t turn_clock;
-        instant turn_ends;
-        char last_error[DELIVERY_REASON_SIZE];
-};
-
-struct alert_queue {
-        uv_loop_t *loop;
-        const struct config *config;
-        int self;
-        struct alert_state *alert_state;
-        char program[512];
-        struct alert_queue_hooks hooks;
-        enum alert_queue_role role;
-        uint32_t role_sequence; /* alert_state_sequence() when the role began. */
-        uint32_t online_peers;
-        int leader;
-        bool hold;
-        span first_retry_delay;
-        struct alert_destination *destinations;
-        uv_timer_t timer; /* The queue is freed after libuv has closed this handle. */
-        uint32_t counter;
-        int64_t newest_us; /* Timestamp of the latest notification created on this node. */
-};
+#include <sys/param.h>
 
 #define RETRY_DELAY_MAX            span_s(900)
 #define HOLD_MAX                   span_s(35)
 #define TURN_GRACE                 span_s(5)
 #define CLOCK_SETBACK_TOLERANCE_US 1000000LL
-/* How long to keep retrying a mail recipient whom the server rejected temporarily while accepting the other
- * recipients. Mail servers give up after the same time (RFC 5321 4.5.4.1). */
-#define RECIPIENT_RETRY_LIMIT_US (5 * 86400000000LL)
+#define RETRY_AFTER_MAX            span_s(3600)
+/* Beyond the rate limit, lost redundancy is reported at this interval. */
+#define REDUNDANCY_INTERVAL span_s(60)
+/* How long to keep retrying a single mail recipient, or a rejected notification that reports no open incident. Mail
+ * servers give up after the same time (RFC 5321 4.5.4.1). */
+#define RETRY_LIMIT_US (5 * 86400000000LL)
 
 /* Returns the timestamp for a new notification. The timestamps of one node keep increasing even if its clock
  * is set back by less than CLOCK_SETBACK_TOLERANCE_US. */
@@ -92,8 +46,7 @@ static uint32_t wall_clock_seconds(void)
         return (uint32_t)(instant_wall_clock_us() / 1000000);
 }
 
-/* Returns the `alert` section with this name, or NULL if the configuration has none. */
-static const struct config_alert *alert_queue_find_alert(const struct alert_queue *queue, const char *name)
+const struct config_alert *alert_queue_find_alert(const struct alert_queue *queue, const char *name)
 {
         for (size_t i = 0; i < queue->config->alert_count; i++)
                 if (strcmp(queue->config->alert[i].name, name) == 0)
@@ -129,11 +82,6 @@ static void record_dropped_notification(struct alert_destination *dest)
         dest->dropped_at = instant_now();
 }
 
-static bool read_notification(const struct alert_record *r, struct notification *ret_notice)
-{
-        return notification_decode(r->bytes, r->size, ret_notice) == 0;
-}
-
 /* Returns true if this node is responsible for the notification while it has the turn to deliver. */
 static bool should_deliver_locally(const struct alert_queue *queue, const struct alert_record *r)
 {
@@ -163,22 +111,41 @@ static size_t collect_pending_notifications(const struct alert_destination *dest
                 if (read_notification(r, &n) && strcmp(n.alert, dest->name) == 0 &&
                     strcmp(n.recipient, dest->recipient) == 0 && should_deliver_locally(queue, r) &&
                     count < ALERT_QUEUE_CAPACITY)
-                        list[count++] = alert_pending_from_notification(r->key, &n);
+                        list[count++] = alert_pending_from_notification(r->key, r->seq, &n);
         }
         alert_pending_sort(list, count);
         return count;
 }
 
-/* Drops the least important notification to make room for another. Retries for a single mail recipient are
- * dropped first, then old informational notifications, then the oldest failure. */
+/* Returns the alert with the most pending notifications. NULL stands for the alerts that are not configured. */
+static const struct config_alert *find_longest_backlog(const struct alert_queue *queue)
+{
+        size_t count[ALERTS_MAX + 1] = {0}, longest = 0;
+        const struct alert_record *r;
+        struct notification n;
+
+        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
+             (r = alert_state_next(&at));) {
+                if (!read_notification(r, &n))
+                        continue;
+                const struct config_alert *a = alert_queue_find_alert(queue, n.alert);
+                size_t i = a ? (size_t)(a - queue->config->alert) : ALERTS_MAX;
+                if (++count[i] > count[longest])
+                        longest = i;
+        }
+        return longest < ALERTS_MAX ? &queue->config->alert[longest] : NULL;
+}
+
+/* Makes room for another notification. A broken destination must not displace the notifications of the others. */
 static void drop_least_important_notification(struct alert_queue *queue)
 {
+        const struct config_alert *a = find_longest_backlog(queue);
         const struct alert_record *r, *victim = NULL;
         struct notification n, drop = {0};
 
         for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
              (r = alert_state_next(&at));)
-                if (read_notification(r, &n) &&
+                if (read_notification(r, &n) && alert_queue_find_alert(queue, n.alert) == a &&
                     (victim == NULL || notification_has_lower_priority(&n, &drop))) {
                         victim = r;
                         drop = n;
@@ -357,58 +324,88 @@ static struct delivery_history read_delivery_history(const struct alert_queue *q
         return s;
 }
 
-/* Returns the time until the rate limit allows the next message. `changed` means that the message is only
- * informational.
- *
- * Informational notifications (for which `changed` is true) may use only three quarters of the messages that
- * the rate limit (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a
- * large cluster produces at startup could delay the report of a node failure shortly afterwards. */
-static span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a,
-                                         bool changed)
+static void write_delivery_history(struct alert_queue *queue, const char *alert,
+                                   const struct delivery_history *history)
+{
+        uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
+
+        alert_state_put(queue->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, alert),
+                        ALERT_RECORD_DELIVERY_HISTORY, bytes, delivery_history_encode(history, bytes),
+                        wall_clock_seconds());
+}
+
+/* A quarter of the limit is reserved for failures. Otherwise the many notifications that a large cluster produces at
+ * startup could delay a warning shortly afterwards. */
+span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a,
+                                  enum alert_urgency urgency)
 {
         const struct delivery_history s = read_delivery_history(queue, a->name);
+        int64_t now = instant_wall_clock_us();
+        int most = urgency == URGENCY_INFORMATION ? a->most - a->most / 4 : a->most;
+        span wait = delivery_history_wait_time(&s, most, a->most_window, now);
 
-        return delivery_history_wait_time(&s, changed ? a->most - a->most / 4 : a->most, a->most_window,
-                                          instant_wall_clock_us());
+        if (urgency == URGENCY_REDUNDANCY)
+                return span_min(wait, delivery_history_wait_time(&s, 1, REDUNDANCY_INTERVAL, now));
+        return urgency == URGENCY_OUTAGE ? SPAN_ZERO : wait;
 }
 
 static void record_delivery(struct alert_destination *dest)
 {
-        struct alert_queue *queue = dest->queue;
-        const struct config_alert *a = alert_queue_find_alert(queue, dest->name);
-        struct delivery_history s = read_delivery_history(queue, dest->name);
-        uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
+        const struct config_alert *a = alert_queue_find_alert(dest->queue, dest->name);
+        struct delivery_history s = read_delivery_history(dest->queue, dest->name);
 
         if (a == NULL)
                 return;
         delivery_history_add(&s, instant_wall_clock_us(), a->most_window);
-        alert_state_put(queue->alert_state, alert_state_key(ALERT_RECORD_DELIVERY_HISTORY, dest->name),
-                        ALERT_RECORD_DELIVERY_HISTORY, bytes, delivery_history_encode(&s, bytes),
-                        wall_clock_seconds());
+        s.paused_until_us = 0;
+        write_delivery_history(dest->queue, dest->name, &s);
+}
+
+/* Makes all nodes wait for the time that the receiver has requested. Zero ends the wait. */
+static void set_pause(struct alert_queue *queue, const char *alert, span pause)
+{
+        struct delivery_history s = read_delivery_history(queue, alert);
+
+        if (pause.us == 0 && s.paused_until_us == 0)
+                return;
+        s.paused_until_us = pause.us ? instant_wall_clock_us() + span_min(pause, RETRY_AFTER_MAX).us : 0;
+        write_delivery_history(queue, alert, &s);
+        queue->hooks.on_change(queue->hooks.user);
+}
+
+static span get_remaining_pause(const struct alert_destination *dest)
+{
+        int64_t left =
+                read_delivery_history(dest->queue, dest->name).paused_until_us - instant_wall_clock_us();
+
+        /* A much longer time means that the clock was set back. */
+        return left > 0 && left < 2 * RETRY_AFTER_MAX.us ? span_us(left) : SPAN_ZERO;
 }
 
 static void handle_temporary_failure(struct alert_destination *dest, const char *why)
 {
         struct alert_queue *queue = dest->queue;
         char text[DELIVERY_REASON_SIZE + 96], wait[DURATION_TEXT_SIZE];
+        span pause = get_remaining_pause(dest);
 
         dest->retry_delay = dest->retry_delay.us == 0
                                     ? queue->first_retry_delay
                                     : span_min(span_multiply(dest->retry_delay, 2), RETRY_DELAY_MAX);
         dest->retry_at = instant_add(instant_now(), dest->retry_delay);
         snprintf(text, sizeof(text), "%s; not delivered, retrying in %s", why,
-                 duration_format(dest->retry_delay, wait));
+                 duration_format(span_max(dest->retry_delay, pause), wait));
         if (strcmp(dest->last_error, why) != 0)
                 queue->hooks.on_delivery_event(queue->hooks.user, dest->name, text);
         else
                 log_info("alert %s: %s", dest->name, text);
         text_copy(dest->last_error, sizeof(dest->last_error), why);
+        /* A larger batch is kept, so that its retry is the same mail with the same Message-ID. */
         if (dest->count == 1)
-                /* Discard a failed batch of one notification, so that the retry can choose a different one
-                 * (see select_next_notification()). The notification itself stays queued. A larger batch is
-                 * kept, so that its retry is the same mail with the same Message-ID. */
                 dest->count = 0;
-        pass_turn(dest, queue->self);
+        if (pause.us > 0)
+                give_turn(dest, queue->leader);
+        else
+                pass_turn(dest, queue->self);
         schedule_delivery(queue, dest->retry_delay);
 }
 
@@ -445,51 +442,123 @@ static void finish_batch(struct alert_destination *dest, const char *left)
         dest->omit_text = false;
 }
 
-/* Handles a message that the recipient has rejected permanently. Each call takes one step. If the message
- * held several notifications, the batch size is halved, in order to find the notification that causes the
- * rejection. A single rejected notification is retried without its text. If that is rejected too, the
- * notification is dropped. */
-static void handle_rejection(struct alert_destination *dest, const char *why)
+/* Returns 0 if the notification has not been refused, and otherwise a number that is highest for the latest. */
+static size_t find_refusal(const struct alert_destination *dest, uint64_t key)
+{
+        size_t i = dest->refused_count;
+
+        while (i > 0 && dest->refused[i - 1] != key)
+                i--;
+        return i;
+}
+
+static void record_refusal(struct alert_destination *dest, uint64_t key)
+{
+        size_t kept = 0;
+
+        for (size_t i = 0; i < dest->refused_count && kept + 1 < ARRAY_SIZE(dest->refused); i++)
+                if (dest->refused[i] != key && alert_state_get(dest->queue->alert_state, dest->refused[i]))
+                        dest->refused[kept++] = dest->refused[i];
+        dest->refused[kept] = key;
+        dest->refused_count = kept + 1;
+}
+
+/* Replaces the batch with the notification that has not been tried for longest. Returns false if there is none. */
+static bool choose_other_notification(struct alert_destination *dest, const struct config_alert *a)
+{
+        struct alert_pending list[ALERT_QUEUE_CAPACITY];
+        size_t count = collect_pending_notifications(dest, list), oldest = dest->refused_count;
+
+        for (size_t i = 0; i < count; i++) {
+                size_t refusal = find_refusal(dest, list[i].key);
+
+                if (refusal < oldest && alert_pending_may_overtake(list, i, instant_wall_clock_us()) &&
+                    alert_queue_rate_limit_delay(dest->queue, a, list[i].urgency).us == 0) {
+                        oldest = refusal;
+                        dest->batch[0] = list[i].key;
+                }
+        }
+        return oldest < dest->refused_count;
+}
+
+/* Handles a failure that may concern either the destination or only the notification. Each retry begins with the
+ * first notification, so that a repaired destination gets all in order. If that fails again, one other is tried. */
+static void handle_refusal(struct alert_destination *dest, const struct config_alert *a, const char *why)
+{
+        bool is_repeated = find_refusal(dest, dest->batch[0]) > 0;
+
+        record_refusal(dest, dest->batch[0]);
+        dest->may_accept_others = true;
+        dest->omit_text = false;
+        dest->overtakes = is_repeated && !dest->overtakes && dest->queue->role != ALERT_QUEUE_STANDBY &&
+                          choose_other_notification(dest, a);
+        if (dest->overtakes)
+                alert_queue_deliver_due(dest->queue);
+        else
+                handle_temporary_failure(dest, why);
+}
+
+/* Erases the notifications that the delivered one has overtaken and made obsolete. */
+static void erase_superseded_notifications(struct alert_destination *dest)
+{
+        struct alert_pending list[ALERT_QUEUE_CAPACITY];
+        size_t count = collect_pending_notifications(dest, list), delivered = 0;
+
+        while (delivered < count && list[delivered].key != dest->batch[0])
+                delivered++;
+        for (size_t i = 0; delivered < count && i < delivered; i++)
+                if (alert_pending_supersedes(&list[delivered], &list[i]))
+                        alert_state_erase(dest->queue->alert_state, list[i].key, wall_clock_seconds());
+}
+
+/* Returns whether the batch is the first notification, is very old, and is not the last report of a failure. */
+static bool has_batch_expired(const struct alert_destination *dest)
+{
+        struct alert_pending list[ALERT_QUEUE_CAPACITY];
+        size_t count = collect_pending_notifications(dest, list);
+
+        if (count == 0 || list[0].key != dest->batch[0] ||
+            instant_wall_clock_us() - list[0].wall_us <= RETRY_LIMIT_US)
+                return false;
+        for (size_t i = 1; i < count; i++)
+                if (alert_pending_supersedes(&list[i], &list[0]))
+                        return true;
+        return list[0].event & INFORMATIONAL_TYPES;
+}
+
+/* Handles a message that the recipient has rejected for its content. Each call takes one step. A batch is halved, in
+ * order to find the offending notification. A single notification is retried without its text. If that is rejected
+ * too, the destination is probably broken, so the notification stays queued. */
+static void handle_rejection(struct alert_destination *dest, const struct config_alert *a, const char *why)
 {
         struct alert_queue *queue = dest->queue;
         char text[DELIVERY_REASON_SIZE + 96];
 
-        log_info("alert %s: %s; the recipient permanently rejected a message that contained %zu alert(s)",
-                 dest->name, why, dest->count);
-        dest->retry_delay = SPAN_ZERO;
+        log_info("alert %s: %s; the recipient rejected a message that contained %zu alert(s)", dest->name,
+                 why, dest->count);
+        dest->batch_limit = (dest->count + 1) / 2;
         if (dest->count > 1) {
-                dest->batch_limit = (dest->count + 1) / 2;
                 dest->count = 0;
         } else if (!dest->omit_text) {
                 dest->omit_text = true;
+        } else if (!has_batch_expired(dest)) {
+                handle_refusal(dest, a, why);
+                return;
         } else {
-                text_format(
-                        text, sizeof(text),
-                        "%s; the recipient also rejected a shortened alert without the details, so the alert was dropped and will not be retried",
-                        why);
+                text_format(text, sizeof(text), "%s; the notification is five days old, and was dropped",
+                            why);
                 queue->hooks.on_delivery_event(queue->hooks.user, dest->name, text);
                 record_dropped_notification(dest);
-                dest->batch_limit = 0;
                 finish_batch(dest, "");
                 queue->hooks.on_change(queue->hooks.user);
         }
         alert_queue_deliver_due(queue);
 }
 
-static void on_delivery_done(void *user, enum delivery_result end, const char *why, const char *left)
+static void handle_success(struct alert_destination *dest, const char *why, const char *left)
 {
-        struct alert_destination *dest = user;
         struct alert_queue *queue = dest->queue;
 
-        dest->delivery = NULL;
-        if (end == DELIVERY_RETRY_LATER) {
-                handle_temporary_failure(dest, why);
-                return;
-        }
-        if (end == DELIVERY_REJECTED) {
-                handle_rejection(dest, why);
-                return;
-        }
         if (dest->omit_text)
                 queue->hooks.on_delivery_event(
                         queue->hooks.user, dest->name,
@@ -498,8 +567,10 @@ static void on_delivery_done(void *user, enum delivery_result end, const char *w
                 queue->hooks.on_delivery_event(queue->hooks.user, dest->name, why);
         else if (dest->last_error[0] != '\0')
                 queue->hooks.on_delivery_event(queue->hooks.user, dest->name, "delivered after retrying");
-        if (dest->omit_text)
+        if (dest->omit_text || dest->last_error[0])
                 dest->batch_limit = 0;
+        if (dest->overtakes)
+                erase_superseded_notifications(dest);
         finish_batch(dest, left);
         dest->last_error[0] = '\0';
         dest->retry_delay = SPAN_ZERO;
@@ -509,6 +580,26 @@ static void on_delivery_done(void *user, enum delivery_result end, const char *w
                 give_turn(dest, queue->self);
         queue->hooks.on_change(queue->hooks.user);
         alert_queue_deliver_due(queue);
+}
+
+static void on_delivery_done(void *user, enum delivery_result end, const char *why, const char *details)
+{
+        struct alert_destination *dest = user;
+        const struct config_alert *a = alert_queue_find_alert(dest->queue, dest->name);
+
+        assert(a); /* A reload aborts the deliveries of removed alerts. */
+        dest->delivery = NULL;
+        dest->may_accept_others = false;
+        if (end == DELIVERY_SUCCEEDED) {
+                handle_success(dest, why, details);
+        } else if (end == DELIVERY_REJECTED) {
+                handle_rejection(dest, a, why);
+        } else if (a->argv && dest->count == 1) {
+                handle_refusal(dest, a, why);
+        } else {
+                set_pause(dest->queue, dest->name, delivery_parse_retry_after(details));
+                handle_temporary_failure(dest, why);
+        }
 }
 
 /* Reads the notifications of the current batch and returns their number. Removes from the batch those that
@@ -550,10 +641,12 @@ static void deliver_batch(struct alert_destination *dest, const struct config_al
 
         if (setup.count == 0)
                 return;
-        if (dest->omit_text)
+        if (dest->omit_text) {
+                notice[0].summary[0] = '\0';
                 text_copy(
                         notice[0].text, sizeof(notice[0].text),
                         "details omitted, because the recipient rejected the text of this alert; see 'haven events'");
+        }
         if (queue->hooks.describe_impact)
                 queue->hooks.describe_impact(queue->hooks.user, notification_find_lead(notice, setup.count),
                                              impact, sizeof(impact));
@@ -567,16 +660,47 @@ static void deliver_batch(struct alert_destination *dest, const struct config_al
         }
 }
 
-/* Returns the index in `list` of the notification to deliver next. This is normally 0, the most urgent one.
- * While deliveries are failing, the notifications take turns instead, because an alert program that fails for
- * one notification may succeed for another. */
-static size_t select_next_notification(const struct alert_destination *dest, const struct alert_pending *list,
+/* Ends the retry delay for a new outage, and for any new notification that the destination might accept. */
+static void expedite_new_notifications(struct alert_destination *dest, const struct alert_pending *list,
                                        size_t count)
 {
-        for (size_t i = 0; i < count && dest->retry_delay.us > 0; i++)
-                if (alert_pending_compare(&list[i], &dest->last_attempted) > 0)
-                        return i;
-        return 0;
+        for (const struct alert_pending *p = list; p < list + count; p++) {
+                if (p->sequence <= dest->known_sequence)
+                        continue;
+                if (p->urgency == URGENCY_OUTAGE) {
+                        dest->retry_delay = SPAN_ZERO;
+                        dest->count = 0;
+                } else if (dest->may_accept_others) {
+                        dest->retry_at = INSTANT_LONG_AGO;
+                }
+        }
+}
+
+/* Returns how much longer to wait for further notifications. `list` is sorted, and not empty. */
+static span get_gather_delay(const struct alert_queue *queue, const struct config_alert *a,
+                             const struct alert_pending *list, size_t count)
+{
+        int64_t now = instant_wall_clock_us(), age = now - alert_pending_oldest_time(list, count);
+        int64_t left = a->gather.us - age;
+
+        /* A notification can lie slightly in the future, for example if another node has queued it. */
+        if (a->gather.us == 0 || age <= -a->gather.us)
+                return SPAN_ZERO;
+        if (list[0].urgency == URGENCY_OUTAGE)
+                age = MAX(age, now - list[0].since_us);
+        if (queue->hold && config_alert_reports_all_incidents(a))
+                left = MAX(left, HOLD_MAX.us - age);
+        return span_us(MAX(left, 0));
+}
+
+static void form_batch(struct alert_destination *dest, const struct alert_pending *list, size_t count)
+{
+        for (size_t i = 0; i < count; i++)
+                dest->batch[i] = list[i].key;
+        dest->count = count;
+        dest->omit_text = dest->overtakes = false;
+        dest->first_key = list[0].key;
+        dest->known_sequence = alert_state_sequence(dest->queue->alert_state);
 }
 
 /* Starts a delivery to the destination `dest` if one is due. Returns the time until the next delivery is due, or
@@ -585,62 +709,45 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
 {
         static struct alert_pending list[ALERT_QUEUE_CAPACITY];
         struct alert_queue *queue = dest->queue;
-        instant now = instant_now(), due = dest->retry_delay.us != 0 ? dest->retry_at : INSTANT_LONG_AGO;
+        instant now = instant_now();
         struct notification unused[DELIVERY_BATCH_MAX];
+        size_t most = MIN(delivery_max_batch_size(a), dest->batch_limit ? dest->batch_limit : SIZE_MAX);
 
         if (dest->delivery != NULL)
                 return SPAN_ZERO;
         if (!has_turn(dest, a, now))
                 return queue->role == ALERT_QUEUE_LEADER ? span_s(1) : SPAN_ZERO;
         /* The leader's retry delay also paces the other nodes. It ends when one of them has delivered. */
-        if (queue->role == ALERT_QUEUE_STANDBY ||
-            !alert_state_get(queue->alert_state, dest->last_attempted.key)) {
+        if (queue->role == ALERT_QUEUE_STANDBY || !alert_state_get(queue->alert_state, dest->first_key))
                 dest->retry_delay = SPAN_ZERO;
-                due = INSTANT_LONG_AGO;
-        }
-        if (dest->count > delivery_max_batch_size(a))
-                /* A reload has changed the alert to a type that allows fewer notifications per message.
-                 * Discard the oversized batch and form a new one. */
-                dest->count = 0;
-        if (read_batch_notifications(dest, unused) == 0) {
-                size_t waiting = collect_pending_notifications(dest, list);
-                size_t capacity = delivery_max_batch_size(a),
-                       most = dest->batch_limit > 0 && dest->batch_limit < capacity ? dest->batch_limit
-                                                                                    : capacity;
-                int64_t age =
-                        waiting > 0 ? instant_wall_clock_us() - alert_pending_oldest_time(list, waiting) : 0;
-                span gather = queue->hold && config_alert_reports_all_incidents(a) && a->gather.us > 0
-                                      ? span_max(a->gather, HOLD_MAX)
-                                      : a->gather;
-
-                if (waiting == 0 && queue->role == ALERT_QUEUE_STANDBY)
+        size_t waiting = collect_pending_notifications(dest, list);
+        if (waiting == 0) {
+                dest->count = dest->batch_limit = 0;
+                if (queue->role == ALERT_QUEUE_STANDBY)
                         give_turn(dest, queue->leader);
-                if (waiting == 0)
-                        return SPAN_ZERO;
-                /* A notification can lie slightly in the future, for example if another node has queued it. */
-                if (age > -a->gather.us && age < gather.us && waiting < most)
-                        due = instant_max(due, instant_add(now, span_us(gather.us - age)));
-                due = instant_max(
-                        due, instant_add(now, alert_queue_rate_limit_delay(queue, a, list[0].informational)));
-                if (!instant_reached(now, due))
-                        return span_max(span_between(now, due), span_ms(1));
-                /* A service that tracks incidents must get a failure before its recovery. */
-                size_t first = most == 1 && !a->body ? select_next_notification(dest, list, waiting) : 0;
-                dest->count = waiting < most ? waiting : most;
-                dest->omit_text = false;
-                for (size_t i = 0; i < dest->count; i++)
-                        dest->batch[i] = list[first + i].key;
-                dest->last_attempted = list[first];
+                return SPAN_ZERO;
         }
-        if (!instant_reached(now, due))
-                return span_max(span_between(now, due), span_ms(1));
+        expedite_new_notifications(dest, list, waiting);
+        /* A reload can have changed the alert to a type that allows fewer notifications per message. */
+        bool is_new_batch = dest->count > most || read_batch_notifications(dest, unused) == 0;
+        span wait = get_remaining_pause(dest);
+        if (dest->retry_delay.us > 0 && instant_before(now, dest->retry_at))
+                wait = span_max(wait, span_between(now, dest->retry_at));
+        if (is_new_batch)
+                wait = span_max(wait, alert_queue_rate_limit_delay(queue, a, list[0].urgency));
+        if (is_new_batch && waiting < most)
+                wait = span_max(wait, get_gather_delay(queue, a, list, waiting));
+        if (wait.us > 0)
+                return span_max(wait, span_ms(1));
+        if (is_new_batch)
+                form_batch(dest, list, MIN(waiting, most));
         deliver_batch(dest, a);
         return SPAN_ZERO;
 }
 
 /* Ensures that a delivery state (`struct alert_destination`) exists for each alert, and for each mail
  * recipient that is retried separately. Also gives up on the notifications for such a recipient once they are
- * older than RECIPIENT_RETRY_LIMIT_US. */
+ * older than RETRY_LIMIT_US. */
 static void update_destinations(struct alert_queue *queue)
 {
         const struct alert_record *r;
@@ -652,7 +759,7 @@ static void update_destinations(struct alert_queue *queue)
              (r = alert_state_next(&at));) {
                 if (read_notification(r, &n) && n.recipient[0] != '\0') {
                         (void)find_or_add_destination(queue, n.alert, n.recipient);
-                        if (instant_wall_clock_us() - n.wall_us > RECIPIENT_RETRY_LIMIT_US)
+                        if (instant_wall_clock_us() - n.wall_us > RETRY_LIMIT_US)
                                 alert_state_erase(queue->alert_state, r->key, wall_clock_seconds());
                 }
         }
@@ -800,154 +907,14 @@ void alert_queue_reload(struct alert_queue *queue, const struct config *config, 
         queue->self = self;
         erase_orphaned_records(queue);
         free_removed_destinations(queue);
+        /* The receiver that has requested a pause may have been replaced. */
+        for (size_t i = 0; i < config->alert_count; i++)
+                set_pause(queue, config->alert[i].name, SPAN_ZERO);
+        schedule_delivery(queue, span_ms(1));
         alert_queue_retry_now(queue, NULL);
 }
 
 void alert_queue_set_retry_delay(struct alert_queue *queue, span first)
 {
         queue->first_retry_delay = first;
-}
-
-#define DROPPED_ALERT_WARNING_DURATION span_s(900)
-
-enum { PENDING_INFORMATIONAL = 1, PENDING_FAILURE = 2 };
-
-/* A summary of the pending notifications. */
-struct queue_summary {
-        size_t count;
-        int64_t oldest_wall_us;
-        unsigned pending_flags[ALERTS_MAX]; /* The PENDING_* flags of each alert. */
-};
-
-static void summarize_queue(const struct alert_queue *queue, struct queue_summary *q)
-{
-        const struct alert_record *r;
-        struct notification n;
-
-        memset(q, 0, sizeof(*q));
-        for (struct alert_cursor at = {queue->alert_state, ALERT_RECORD_NOTIFICATION};
-             (r = alert_state_next(&at));) {
-                q->count++;
-                if (!read_notification(r, &n))
-                        continue;
-                if (q->oldest_wall_us == 0 || n.wall_us < q->oldest_wall_us)
-                        q->oldest_wall_us = n.wall_us;
-                const struct config_alert *a = alert_queue_find_alert(queue, n.alert);
-                if (a != NULL)
-                        q->pending_flags[a - queue->config->alert] |=
-                                notification_is_informational(&n) ? PENDING_INFORMATIONAL : PENDING_FAILURE;
-        }
-}
-
-/* Returns true if the last delivery to the destination `dest` failed and notifications for it are still pending.
- * If none is pending, another node has delivered them in the meantime, so the stored error is obsolete. */
-static bool is_delivery_failing(const struct alert_destination *dest)
-{
-        const struct alert_record *r;
-        struct notification n;
-
-        if (dest->last_error[0] == '\0')
-                return false;
-        for (struct alert_cursor at = {dest->queue->alert_state, ALERT_RECORD_NOTIFICATION};
-             (r = alert_state_next(&at));)
-                if (read_notification(r, &n) && strcmp(n.alert, dest->name) == 0 &&
-                    strcmp(n.recipient, dest->recipient) == 0)
-                        return true;
-        return false;
-}
-
-static unsigned count_recently_dropped(const struct alert_destination *dest, instant now)
-{
-        return instant_reached(now, instant_add(dest->dropped_at, DROPPED_ALERT_WARNING_DURATION))
-                       ? 0
-                       : dest->dropped;
-}
-
-static void append_status_error(struct alert_queue_status *status, const char *alert, const char *text)
-{
-        size_t n = strlen(status->delivery_problem);
-
-        if (n + 1 < sizeof(status->delivery_problem))
-                text_format(status->delivery_problem + n, sizeof(status->delivery_problem) - n,
-                            "%salert %s: %s", n > 0 ? "; " : "", alert, text);
-}
-
-/* Adds a message to the status `status` if the rate limit is delaying the alert's notifications. */
-static void append_rate_limit_status(const struct alert_queue *queue, const struct config_alert *a,
-                                     bool changed, struct alert_queue_status *status)
-{
-        span wait = alert_queue_rate_limit_delay(queue, a, changed);
-        time_t next = (time_t)((instant_wall_clock_us() + wait.us) / 1000000);
-        char text[128], at[16], window[DURATION_TEXT_SIZE];
-        struct tm tm;
-
-        if (wait.us == 0)
-                return;
-        strftime(at, sizeof(at), "%H:%M", localtime_r(&next, &tm));
-        snprintf(text, sizeof(text), "rate limit of %d messages in %s reached%s; next delivery at %s",
-                 a->most, duration_format(a->most_window, window), changed ? " for informational alerts" : "",
-                 at);
-        append_status_error(status, a->name, text);
-}
-
-void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_status *ret_status)
-{
-        struct queue_summary q;
-
-        summarize_queue(queue, &q);
-        *ret_status = (struct alert_queue_status){.waiting = q.count, .oldest_wall_us = q.oldest_wall_us};
-        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
-                ret_status->dropped += count_recently_dropped(dest, instant_now());
-                if (is_delivery_failing(dest))
-                        append_status_error(ret_status, dest->name, dest->last_error);
-        }
-        for (size_t i = 0; i < queue->config->alert_count; i++)
-                if (q.pending_flags[i] != 0)
-                        append_rate_limit_status(queue, &queue->config->alert[i],
-                                                 q.pending_flags[i] == PENDING_INFORMATIONAL, ret_status);
-}
-
-/* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed
- * informational notification is expected and raises no problem. */
-static void raise_rate_limit_problems(const struct alert_queue *queue, const struct problem_sink *to)
-{
-        char object[PROBLEM_OBJECT_SIZE], window[DURATION_TEXT_SIZE];
-        struct problem_sink about = *to;
-        struct queue_summary q;
-
-        about.object = object;
-        about.node = "";
-        summarize_queue(queue, &q);
-        for (size_t i = 0; i < queue->config->alert_count; i++) {
-                const struct config_alert *a = &queue->config->alert[i];
-
-                if (!(q.pending_flags[i] & PENDING_FAILURE) ||
-                    alert_queue_rate_limit_delay(queue, a, false).us == 0)
-                        continue;
-                text_format(object, sizeof(object), "alert %s", a->name);
-                problem_raise(&about, &problem_alert_rate_limited,
-                              "notifications of failures are delayed by the rate limit of %d messages in %s",
-                              a->most, duration_format(a->most_window, window));
-        }
-}
-
-void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to)
-{
-        char object[PROBLEM_OBJECT_SIZE];
-        struct problem_sink about = *to;
-
-        about.object = object;
-        for (const struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next) {
-                text_format(object, sizeof(object), "alert %s", dest->name);
-                if (queue->role != ALERT_QUEUE_STANDBY && is_delivery_failing(dest))
-                        problem_raise(&about, &problem_alert_undelivered,
-                                      "notifications cannot be delivered: %s", dest->last_error);
-                if (count_recently_dropped(dest, to->now) > 0)
-                        problem_raise(
-                                &about, &problem_alert_dropped,
-                                "number of notifications that were dropped, because the recipient rejected them or the queue was full: %u",
-                                dest->dropped);
-        }
-        if (queue->role != ALERT_QUEUE_STANDBY && queue->config->alert_count > 0)
-                raise_rate_limit_problems(queue, to);
 }

@@ -6,6 +6,7 @@
 #include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/json_map.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
@@ -19,6 +20,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -242,6 +244,8 @@ static json_t *build_probe_json(const struct delivery_setup *s)
 
         if (s->alert->argv)
                 alert_json_set(settings, "program", s->alert->argv[0]);
+        if (s->skip_login)
+                json_object_set_new(settings, "skip_login", json_true());
         return json_pack("{s:o}", "probe", settings);
 }
 
@@ -355,7 +359,7 @@ void delivery_abort(struct delivery *d)
 }
 
 /* Reads the output of haven-alert into `text`, and terminates the string after the first line, which is the
- * error or warning. Returns a pointer to the remaining lines, which list the mail recipients to retry. */
+ * error or warning. Returns a pointer to the remaining lines. */
 static const char *read_helper_output(struct delivery *d, char text[static HELPER_OUTPUT_MAX])
 {
         ssize_t n = d->output == -1 ? 0 : read(d->output, text, HELPER_OUTPUT_MAX - 1);
@@ -409,7 +413,16 @@ static void on_child_exit(void *user, int status)
         else if (end != DELIVERY_SUCCEEDED && message[0] == '\0')
                 why = child_status_format(status, how);
         delivery_free(d);
-        on_done(to, end, why, end == DELIVERY_SUCCEEDED ? left : "");
+        on_done(to, end, why, why == message ? left : "");
+}
+
+span delivery_parse_retry_after(const char *details)
+{
+        static const char prefix[] = "retry-after ";
+        long long seconds =
+                text_starts_with(details, prefix) ? strtoll(details + strlen(prefix), NULL, 10) : 0;
+
+        return span_s(MAX(0, MIN(seconds, INT32_MAX)));
 }
 
 static void on_timeout(void *user)

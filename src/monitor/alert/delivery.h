@@ -22,10 +22,12 @@ enum delivery_result {
         DELIVERY_REJECTED     /* This message was rejected permanently; others may be accepted. */
 };
 
-/* Called once when a delivery has ended. For a delivered mail, `left` lists the recipients that should be
+/* Called once when a delivery has ended. For a delivered mail, `details` lists the recipients that should be
  * retried later, one per line. The delivery is freed automatically and must not be used any more. The strings
  * are valid only during the call. */
-typedef void delivery_done_fn(void *user, enum delivery_result end, const char *why, const char *left);
+typedef void delivery_done_fn(void *user, enum delivery_result end, const char *why, const char *details);
+/* Returns the wait that the receiver has requested, from the `details` of a failed delivery, or zero. */
+span delivery_parse_retry_after(const char *details);
 
 struct delivery_setup {
         uv_loop_t *loop;
@@ -40,6 +42,7 @@ struct delivery_setup {
         unsigned dropped;
         const char *impact; /* For the subject line: whether clients are served. May be NULL. */
         bool impatient;     /* Give up soon without a connection, because another node can try. */
+        bool skip_login;    /* A probe tests only the connection to the mail server. */
         delivery_done_fn *on_done;
         void *user;
 };

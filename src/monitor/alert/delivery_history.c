@@ -7,7 +7,8 @@
 #include <errno.h>
 #include <string.h>
 
-/* Record format: version u8, count u8, then for each entry: wall_us u64, messages u16. */
+/* Record format: version u8, count u8, then for each entry: wall_us u64, messages u16. Then follows
+ * paused_until_us u64, unless it is 0. Older releases ignore that field. */
 #define RECORD_VERSION 1
 
 size_t delivery_history_encode(const struct delivery_history *history,
@@ -22,6 +23,8 @@ size_t delivery_history_encode(const struct delivery_history *history,
                 writer_put_u64(&w, (uint64_t)history->entry[i].wall_us);
                 writer_put_u16(&w, history->entry[i].messages);
         }
+        if (history->paused_until_us)
+                writer_put_u64(&w, (uint64_t)history->paused_until_us);
         assert(!w.failed);
         return (size_t)(w.at - bytes);
 }
@@ -42,6 +45,8 @@ int delivery_history_decode(const uint8_t *bytes, size_t n, struct delivery_hist
                 if (s.entry[i].wall_us < (i > 0 ? s.entry[i - 1].wall_us : 0))
                         r.failed = true;
         }
+        if (reader_remaining(&r) > 0)
+                s.paused_until_us = (int64_t)(reader_get_u64(&r) & INT64_MAX);
         if (r.failed)
                 return -EBADMSG;
         *ret_history = s;

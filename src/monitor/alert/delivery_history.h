@@ -20,9 +20,10 @@ struct delivery_history {
                 int64_t wall_us;
                 uint16_t messages;
         } entry[DELIVERY_HISTORY_ENTRIES];
+        int64_t paused_until_us; /* The end of the wait that the receiver has requested, or 0. */
 };
 
-#define DELIVERY_HISTORY_RECORD_MAX (2 + DELIVERY_HISTORY_ENTRIES * 10)
+#define DELIVERY_HISTORY_RECORD_MAX (2 + DELIVERY_HISTORY_ENTRIES * 10 + 8)
 size_t delivery_history_encode(const struct delivery_history *history,
                                uint8_t bytes[static DELIVERY_HISTORY_RECORD_MAX]);
 /* Decodes the output of delivery_history_encode(). Returns 0, or -EBADMSG if the record is invalid. */

@@ -19,11 +19,15 @@
 /* Upper limit of the time between probes while the mail server rejects the login. That time doubles with each
  * rejection, because repeated failed logins can lock the account. */
 #define LOGIN_RETRY_INTERVAL_MAX span_s(900)
+/* Providers throttle frequent logins, so the probes in between test only the connection. */
+#define LOGIN_INTERVAL span_s(3600)
 
 struct alert_probe {
         struct alert_probes *probes;
         char name[NAME_SIZE];     /* Name of the alert, or empty if the slot is free. */
         struct delivery *running; /* The probe in progress, or NULL. */
+        bool logs_in;             /* The latest probe includes the login. */
+        instant login_due;
         struct readiness_check check;
 };
 
@@ -83,6 +87,8 @@ static void on_probe_done(void *user, enum delivery_result end, const char *why,
                                          "this node cannot deliver alerts: %s", why);
                 return;
         }
+        if (p->logs_in)
+                p->login_due = instant_add(now, LOGIN_INTERVAL);
         readiness_record_success(&p->check, now);
         if (had_failed)
                 p->probes->on_recovered(p->probes->user, p->name);
@@ -90,10 +96,12 @@ static void on_probe_done(void *user, enum delivery_result end, const char *why,
 
 static void start_probe(struct alert_probe *p, const struct config *config, const struct config_alert *alert)
 {
+        p->logs_in = alert->user[0] && instant_reached(instant_now(), p->login_due);
         const struct delivery_setup setup = {.loop = p->probes->loop,
                                              .config = config,
                                              .alert = alert,
                                              .program = p->probes->program,
+                                             .skip_login = alert->user[0] && !p->logs_in,
                                              .on_done = on_probe_done,
                                              .user = p};
         int error = delivery_start(&setup, &p->running);
@@ -123,6 +131,8 @@ void alert_probes_report_problems(struct alert_probes *probes, const struct conf
                                                             .conclusive_after = SLOW_FAILURE_THRESHOLD};
                         text_copy(p->name, sizeof(p->name), alert->name);
                 }
+                if (p->check.recheck_generation != to->recheck_generation)
+                        p->login_due = INSTANT_LONG_AGO;
                 if (readiness_begin_if_due(&p->check, to))
                         start_probe(p, config, alert);
                 text_format(object, sizeof(object), "alert %s", alert->name);

@@ -14,7 +14,7 @@
 enum {
         ALERT_EXIT_RETRY_LATER = 1, /* Not delivered, but a later attempt may succeed. */
         /* This message was rejected permanently, but others may be accepted. If haven-alert was only testing
-         * the mail server, the status means that the login was rejected. */
+         * the mail server, the status means that the test failed at or after a login. */
         ALERT_EXIT_REJECTED = 3
 };
 

@@ -2,6 +2,7 @@
  * recipients were accepted and whether a rejection is permanent. */
 #include "base/compat/curl_compat.h"
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/parse.h"
 #include "base/redact.h"
 #include "base/system/memory_file.h"
@@ -223,8 +224,10 @@ struct smtp_transfer {
         const json_t *to;
         int rcpt;                 /* Index of the recipient in the latest RCPT command, or -1. */
         bool awaiting_rcpt_reply; /* A RCPT command has been sent, and its reply has not arrived yet. */
-        bool body_requested;      /* The server has asked for the mail body (reply 354). */
-        int error_code;           /* Code of the latest error reply, or 0 if there is none. */
+        bool login_attempted;
+        bool password_sent;                 /* The login has used the mechanism PLAIN or LOGIN. */
+        bool body_requested;                /* The server has asked for the mail body (reply 354). */
+        int error_code;                     /* Code of the latest error reply, or 0 if there is none. */
         char error_reply[ERROR_REPLY_SIZE]; /* Text of the latest error reply. */
         bool reply_continues;               /* The current reply has more lines. */
         /* The rejected recipients and the reasons, for the operator. */
@@ -295,6 +298,11 @@ static int on_curl_debug(CURL *curl, curl_infotype type, char *bytes, size_t n, 
                 /* libcurl is sending a command other than QUIT, so it did not treat the previous error reply
                  * as fatal. Forget that error. */
                 t->error_code = 0;
+        if (type == CURLINFO_HEADER_OUT && n >= 10 && strncasecmp(bytes, "AUTH ", 5) == 0) {
+                t->login_attempted = true;
+                t->password_sent =
+                        strncasecmp(bytes + 5, "PLAIN", 5) == 0 || strncasecmp(bytes + 5, "LOGIN", 5) == 0;
+        }
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "RCPT ", 5) == 0) {
                 t->rcpt++;
                 t->awaiting_rcpt_reply = true;
@@ -361,7 +369,8 @@ static CURLcode perform_with_auth_fallback(struct alert_message *m, struct smtp_
         struct smtp_transfer first = *t;
         char error[CURL_ERROR_SIZE];
 
-        if (r != CURLE_LOGIN_DENIED)
+        /* A temporary refusal of the password usually means that there have been too many logins. */
+        if (r != CURLE_LOGIN_DENIED || (t->password_sent && t->error_code / 100 == 4))
                 return r;
         memcpy(error, m->error, sizeof(error));
         for (size_t i = 0; i < ARRAY_SIZE(mechanisms) && r == CURLE_LOGIN_DENIED; i++) {
@@ -554,13 +563,15 @@ int mail_send(struct alert_message *m)
         curl_easy_setopt(m->curl, CURLOPT_DEBUGFUNCTION, on_curl_debug);
         curl_easy_setopt(m->curl, CURLOPT_DEBUGDATA, &t);
         configure_tls(m, url);
-        if (m->secret[0]) {
+        bool skip_login = m->probe && json_get_bool(m->json, "skip_login");
+        if (m->secret[0] && !skip_login) {
                 curl_easy_setopt(m->curl, CURLOPT_USERNAME, alert_get_string(m, "user"));
                 curl_easy_setopt(m->curl, CURLOPT_PASSWORD, m->secret);
         }
         CURLcode r = perform_with_auth_fallback(m, &t);
-        int status = m->probe && r == CURLE_OK ? mail_probe_envelope(m, from) : report_result(m, &t, r);
-        if (m->probe && r == CURLE_LOGIN_DENIED && t.error_code >= 500)
+        int status = m->probe && r == CURLE_OK && !skip_login ? mail_probe_envelope(m, from)
+                                                              : report_result(m, &t, r);
+        if (m->probe && status != EXIT_SUCCESS && t.login_attempted)
                 status = ALERT_EXIT_REJECTED;
         curl_slist_free_all(to);
         free(text);

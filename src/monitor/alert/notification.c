@@ -100,7 +100,7 @@ void notification_split_subject(const struct notification *n, struct notificatio
 
 bool notification_is_informational(const struct notification *n)
 {
-        return n->event & (ALERT_UP | ALERT_MOVED | ALERT_ACKNOWLEDGED | ALERT_RESOLVED);
+        return n->event & INFORMATIONAL_TYPES;
 }
 
 enum { RANK_DETAIL, RANK_ENDED_FAILURE, RANK_RECOVERY, RANK_FAILURE };

@@ -30,6 +30,7 @@ struct notification {
         int64_t since_us;  /* When the failure or the recovery began. */
 };
 
+#define INFORMATIONAL_TYPES (ALERT_UP | ALERT_MOVED | ALERT_ACKNOWLEDGED | ALERT_RESOLVED)
 /* Returns true if the notification needs no action: something has recovered, moved, or been acknowledged or
  * resolved. */
 bool notification_is_informational(const struct notification *n);

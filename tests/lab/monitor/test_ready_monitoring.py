@@ -125,11 +125,11 @@ watch disks { hosts = %s  service raid { check command { style = nagios  command
     assert "no controller" in wait_problem(c, "watch-unknown", object="watch disks:raid")["cause"]
     assert "exit status 1" in wait_problem(c, "alert-undelivered", object="alert pager")["cause"]
     wait_problem(c, "alert-rate-limited", object="alert rare")
-    wait_problem(c, "alert-dropped", object="alert webhook")
+    wait_problem(c, "alert-undelivered", object="alert webhook")
 
     journal = "alert journal { on = split }\n"  # the nodes have no journald
     reload_all(c, c.text.replace(alerts, journal))
-    for code in ("alert-undelivered", "alert-rate-limited", "alert-dropped"):
+    for code in ("alert-undelivered", "alert-rate-limited"):
         wait_cleared(c, code)
     assert "system log" in wait_problem(c, "alert-not-ready", object="alert journal")["cause"]
     reload_all(c, c.text.replace(journal, ""))

@@ -241,6 +241,8 @@ class Hook(http.server.BaseHTTPRequestHandler):
         self.server.seen.append((dict(self.headers), json.loads(body)))
         self.server.paths.append(self.path)
         self.send_response(self.server.status)
+        if self.server.retry_after:
+            self.send_header("Retry-After", self.server.retry_after)
         self.end_headers()
         try:
             self.wfile.write(self.server.answer)
@@ -255,6 +257,7 @@ class Hook(http.server.BaseHTTPRequestHandler):
 def hook():
     server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Hook)
     server.seen, server.paths, server.status, server.answer = [], [], 200, b"x" * 1000000
+    server.retry_after = None
     threading.Thread(target=server.serve_forever, daemon=True).start()
     server.url = "http://127.0.0.1:%d/hook" % server.server_port
     yield server
@@ -281,6 +284,18 @@ def test_a_webhook_that_refuses_was_not_told(hook, code, wanted):
     address = hook.url.replace("http://", "http://bob:UrlPass7@") + "/T0/HOOKTOKEN8?key=HOOKTOKEN9"
     assert tell({"kind": "webhook", "url": address}) == (wanted, "%s: HTTP status %d, expected 200-299: no_text"
                                                          % (hook.url.replace("/hook", ""), code))
+
+
+def test_retry_after_is_reported(hook):
+    def details(code, value):
+        hook.status, hook.answer, hook.retry_after = code, b"busy\nretry-after 9", value
+        status, said = tell({"kind": "webhook", "url": hook.url})
+        assert status == 1
+        return said.splitlines()[1:]
+
+    assert details(429, "60") == ["retry-after 60"] == details(413, "60")
+    assert details(429, "soon") == [] == details(503, "Sun, 06 Nov 1994 08:49:37 GMT")
+    assert int(details(503, "Fri, 01 Jan 2038 00:00:00 GMT")[0].split()[1]) > 3600
 
 
 def test_a_webhook_is_reached_through_its_proxy(hook):
@@ -321,6 +336,8 @@ def test_a_probe_checks_tls_and_the_login_and_sends_no_mail(certificate, tmp_pat
     settings = {"server": server.url, "tls": "require", "user": "haven", "secret_file": str(secret)}
     status, said = probe(**settings)
     assert status == 1 and "certificate" in said and server.login is None
+    assert probe(**settings, skip_login=True)[0] == 1
+    assert probe(**settings, ca=certificate + ".crt", skip_login=True) == (0, "") and server.login is None
     assert probe(**settings, ca=certificate + ".crt") == (0, "")
     assert server.login == ["haven", "s3cret"] and server.mails == []
 

@@ -1,5 +1,6 @@
 /* Desks tell by real commands: shell scripts that write down what they were told. */
 #include "monitor/alert/alert_queue.h"
+#include "monitor/alert/delivery.h"
 #include "monitor/alert/delivery_history.h"
 
 #include "base/file.h"
@@ -593,13 +594,6 @@ static void permanent_rejection_does_not_block_the_queue(void **state)
         assert_non_null(strstr(
                 trouble,
                 "delivered in shortened form, without the details, because the recipient rejected the full alert"));
-
-        make_server("echo 554 no; exit 3"); /* nothing at all is taken */
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "", NULL);
-        until(0);
-        assert_non_null(strstr(
-                trouble,
-                "554 no; the recipient also rejected a shortened alert without the details, so the alert was dropped and will not be retried"));
         end();
 }
 
@@ -655,6 +649,154 @@ static void notices_leave_room_for_failures(void **state)
         until(12);
         assert_non_null(strstr(told(), "up gamma\ndown gamma\n"));
         end();
+}
+
+#define DAY_S 86400
+
+/* Stores a notification of this age for the first alert. Its subject also names its incident. */
+static void plant(unsigned event, const char *subject, enum problem_severity severity, int age_s,
+                  const char *recipient)
+{
+        struct notification n = {.event = event,
+                                 .kind = "problem",
+                                 .severity = severity,
+                                 .incident = text_hash(subject),
+                                 .wall_us = instant_wall_clock_us() - span_s(age_s).us};
+        uint8_t bytes[NOTIFICATION_RECORD_MAX];
+
+        text_copy(n.alert, sizeof(n.alert), config->alert[0].name);
+        text_copy(n.subject, sizeof(n.subject), subject);
+        text_copy(n.recipient, sizeof(n.recipient), recipient);
+        assert_int_equal(alert_state_put(board, alert_state_sequence(board) + 1, ALERT_RECORD_NOTIFICATION,
+                                         bytes, notification_encode(&n, bytes), 0),
+                         0);
+}
+
+static void deliver_all_but(size_t waiting)
+{
+        alert_queue_deliver_due(desk);
+        run_until(are_left, waiting);
+}
+
+#define RECORD "echo $HAVEN_ALERT $HAVEN_SUBJECT >>told"
+
+static void outage_overtakes_all_but_its_own_history(void **state)
+{
+        begin("alert exec { most = \"1 in 1h\"  command = \"/bin/sh -c '" RECORD "'\" }");
+        plant(ALERT_PROBLEM, "clock", SEVERITY_WARNING, 5, "");
+        plant(ALERT_PROBLEM, "web", SEVERITY_WARNING, 4, "");
+        plant(ALERT_RESOLVED, "web", SEVERITY_WARNING, 3, "");
+        plant(ALERT_DOWN, "web", SEVERITY_SERVICE_DOWN, 2, "");
+        deliver_all_but(1);
+        assert_string_equal(told(), "problem web\nresolved web\ndown web\n");
+        end();
+}
+
+static void rejected_notifications_stay_queued_in_order(void **state)
+{
+        begin("alert mail { to = root  gather = 0s }");
+        make_server("test -e works || { echo 554 wrong sender; exit 3; }");
+        unlink("works");
+        plant(ALERT_DOWN, "web", SEVERITY_SERVICE_DOWN, 2, "");
+        plant(ALERT_UP, "web", SEVERITY_SERVICE_DOWN, 1, "");
+        alert_queue_deliver_due(desk);
+        until(9);
+        assert_false(are_left(1));
+        assert_int_equal(count_of(told(), "\"alert\":\"up\""), 1); /* only in the first batch */
+        close(open("works", O_CREAT | O_WRONLY, 0600));
+        until(0);
+        assert_int_equal(count_of(told(), "\"alert\":\"up\""), 2);
+        end();
+}
+
+static void refused_recovery_is_superseded(void **state)
+{
+        begin("alert exec { command = \"/bin/sh -c 'test $HAVEN_ALERT = down && " RECORD "'\" }");
+        plant(ALERT_UP, "web", SEVERITY_SERVICE_DOWN, 2, "");
+        plant(ALERT_DOWN, "web", SEVERITY_SERVICE_DOWN, 1, "");
+        deliver_all_but(0);
+        assert_string_equal(told(), "down web\n");
+        end();
+}
+
+static void refused_failure_holds_its_recovery_back_for_15_minutes(void **state)
+{
+        begin("alert exec { command = \"/bin/sh -c 'test $HAVEN_ALERT = up && " RECORD "'\" }");
+        plant(ALERT_DOWN, "old", SEVERITY_WARNING, 901, "");
+        plant(ALERT_DOWN, "recent", SEVERITY_WARNING, 870, "");
+        plant(ALERT_UP, "recent", SEVERITY_WARNING, 2, "");
+        plant(ALERT_UP, "old", SEVERITY_WARNING, 1, "");
+        deliver_all_but(2);
+        assert_string_equal(told(), "up old\n");
+        end();
+}
+
+static bool is_retrying(size_t unused)
+{
+        return strstr(trouble, "retrying");
+}
+
+static void rejected_notifications_expire_unless_the_incident_is_open(void **state)
+{
+        static const struct {
+                int age_s;
+                bool has_ended;
+                size_t kept;
+        } cases[] = {{5 * DAY_S - 60, true, 2}, {5 * DAY_S + 60, true, 0}, {50 * DAY_S, false, 1}};
+        struct alert_queue_status v;
+
+        for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+                begin("alert mail { to = root }");
+                make_server("echo 554 no; exit 3");
+                plant(ALERT_DOWN, "web", SEVERITY_SERVICE_DOWN, cases[i].age_s, "");
+                if (cases[i].has_ended)
+                        plant(ALERT_UP, "web", SEVERITY_SERVICE_DOWN, cases[i].age_s - 1, "");
+                alert_queue_deliver_due(desk);
+                run_until(cases[i].kept ? is_retrying : are_left, 0);
+                alert_queue_get_status(desk, &v);
+                assert_int_equal(v.waiting, cases[i].kept);
+                assert_int_equal(v.dropped, cases[i].kept ? 0 : 2);
+                end();
+        }
+}
+
+static void recipient_is_retried_for_five_days(void **state)
+{
+        begin("alert mail { to = {ops, full} }");
+        make_server("true");
+        plant(ALERT_DOWN, "expired", SEVERITY_WARNING, 5 * DAY_S + 60, "full");
+        plant(ALERT_DOWN, "recent", SEVERITY_WARNING, 5 * DAY_S - 60, "full");
+        deliver_all_but(0);
+        assert_true(strstr(told(), "recent") && !strstr(told(), "expired"));
+        end();
+}
+
+static void full_queue_keeps_outages_and_other_alerts(void **state)
+{
+        begin("alert exec { name = a  most = \"1 in 1h\"  command = \"/bin/sh -c '" RECORD "'\" }\n"
+              "alert exec { name = b  command = \"/bin/sh -ec '" RECORD "'\" }");
+        hold_back();
+        plant(ALERT_DOWN, "web", SEVERITY_SERVICE_DOWN, 60, "");
+        alert_queue_add(desk, 1, ALERT_UP, "node-up", "alpha", "", NULL);
+        for (int i = 0; i < ALERT_QUEUE_CAPACITY; i++)
+                alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "", NULL);
+        alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
+        deliver_all_but(ALERT_QUEUE_CAPACITY - 2);
+        assert_true(strstr(told(), "down web\n") && strstr(told(), "up alpha\n"));
+        end();
+}
+
+static void pause_matches_its_sample(void **state)
+{
+        static const uint8_t sample[] = {1, 0, 0x00, 0x06, 0x64, 0x29, 0x92, 0x3f, 0x90, 0x1d};
+        uint8_t bytes[DELIVERY_HISTORY_RECORD_MAX];
+        struct delivery_history history;
+
+        assert_int_equal(delivery_history_decode(sample, sizeof(sample), &history), 0);
+        assert_int_equal(history.paused_until_us, 0x66429923f901d);
+        assert_int_equal(delivery_history_encode(&history, bytes), sizeof(sample));
+        assert_memory_equal(bytes, sample, sizeof(sample));
+        assert_int_equal(delivery_parse_retry_after("retry-after 60\n").us, span_s(60).us);
 }
 
 static void a_mon_script_is_called_as_mon_calls_it(void **state)
@@ -720,6 +862,14 @@ int main(void)
                 cmocka_unit_test(permanent_rejection_does_not_block_the_queue),
                 cmocka_unit_test(only_the_failed_recipient_is_retried),
                 cmocka_unit_test(notices_leave_room_for_failures),
+                cmocka_unit_test(outage_overtakes_all_but_its_own_history),
+                cmocka_unit_test(rejected_notifications_stay_queued_in_order),
+                cmocka_unit_test(refused_recovery_is_superseded),
+                cmocka_unit_test(refused_failure_holds_its_recovery_back_for_15_minutes),
+                cmocka_unit_test(rejected_notifications_expire_unless_the_incident_is_open),
+                cmocka_unit_test(recipient_is_retried_for_five_days),
+                cmocka_unit_test(full_queue_keeps_outages_and_other_alerts),
+                cmocka_unit_test(pause_matches_its_sample),
                 cmocka_unit_test(a_mon_script_is_called_as_mon_calls_it),
         };
 
