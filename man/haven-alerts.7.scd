@@ -42,10 +42,13 @@ An incident that becomes more severe is reported again. A restart of havend or a
 *Consequences.* A problem is not reported if *haven health* lists it under a cause, or if it is a symptom of the failure of a node or its
 network in the preceding two minutes. It is reported if it outlasts the cause by 40 s. An outage or an offline node is never a consequence.
 
-*Planned work.* Starts, switchovers, failbacks and the failures of a group in maintenance are not reported. A node that is in standby,
-detached or shut down may be offline, or have another problem, for 10 minutes. A group that a standby has left unable to fail
-over, and a real server that it has stopped, are reported after that time too, but not during a *standby* with a duration. While the
-cluster has a quorum, the witness may be unreachable for 5 minutes.
+*Planned work.* Starts, switchovers and failbacks are not reported. While the cluster has a quorum, the witness may be unreachable for 5
+minutes. The following are reported only when they have lasted 10 minutes:
+
+- A node that is in standby, detached or shut down is offline, or has another problem.
+- A standby has stopped a real server, or has left a group unable to fail over. If the standby has a duration, haven waits for its end.
+- Maintenance is on, or a group or resource in maintenance has failed. If the maintenance has a duration, haven waits for its end.
+- A new node has not joined yet, a new group is still starting, or a new cluster has no quorum or no usable replica yet.
 
 *End.* The problem must be absent for 5 s, or 40 s for most warnings. That time does not run while the recovery cannot be observed: while
 the node is offline, its readiness checks have no result, or the group or virtual service is down.

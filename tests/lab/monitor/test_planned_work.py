@@ -4,7 +4,7 @@ import pytest
 from lab import now, sleep, wait_for
 from lab.alerts import Receiver
 from lab.files import program
-from lab.haven import group_text, process_text
+from lab.haven import group_text, haven_program, process_text, run
 from lab.health import problems, wait_healthy, wait_problem
 from lab.nodes import haven
 
@@ -14,6 +14,14 @@ PLANNED_WORK = 600
 LATENCY = 4  # Problems and incidents are each examined once a second.
 JOBS_EXIT = "the programs started by 'haven run' have exited"
 STUBBORN = "#!/bin/sh\ntrap '' TERM\nexec sleep 1d\n"
+SLOW_START = """#!/bin/sh
+case $1 in
+start) sleep 40; touch /run/up;;
+stop) rm -f /run/up;;
+status) test -e /run/up || exit 3;;
+esac
+"""
+SLOW_HEARTBEAT = {"heartbeat": "1s", "dead": "4s"}  # Every heartbeat costs processor time.
 DIRECTOR = """
 group servers { nodes = {alpha, beta, gamma}  everywhere = yes  %s }
 group lb {
@@ -166,3 +174,79 @@ def test_failure_during_the_wait_for_a_job_is_an_outage(lab, cluster):
     c.machine("alpha").kill(c.machine("alpha").pids("sleep", "2d"))
     wait_for(lambda: "down group-failed web" in alert.summaries(), 25 + LATENCY, alert.summaries)
     assert c["beta"].status()["health"] == "critical" and described(c)[2] == "cannot stop on alpha until " + JOBS_EXIT
+
+
+def serving_web(lab):
+    """A group whose check depends on the process "echo". The process "worker" is independent of that."""
+    worker = "process worker { command = %s }" % program(lab, "worker", "#!/bin/sh\nexec sleep 2d\n")
+    return [group_text("web", PAIR, "10.77.0.111", "check tcp { address = 10.77.0.111  port = 7777 }", first=worker + process_text())]
+
+
+@pytest.mark.parametrize("what", ["", "node beta", "group web", "resource web echo"])
+def test_forgotten_maintenance_is_reported(lab, cluster, what):
+    alert = Receiver(lab)
+    c = start(cluster(timing=SLOW_HEARTBEAT, service=None, groups=serving_web(lab), extra=alert.section))
+    c.haven("maintenance", *what.split(), "on")
+    if "web" in what:
+        c.machine("alpha").kill(c.machine("alpha").pids("lab-echo"))
+    sleep(PLANNED_WORK - LATENCY)
+    assert alert.all() == []
+    sleep(3 * LATENCY)
+    assert any(n.text.startswith("maintenance ") for n in alert.all()) and ("down" in [n.type for n in alert.all()]) == ("web" in what)
+    opened = len(alert.all())
+    c.haven("maintenance", *what.split(), "off")
+    sleep(60)
+    assert len(alert.all()) == 2 * opened and all(n.type in ("up", "resolved") for n in alert.all()[opened:])
+
+
+def test_maintenance_with_a_duration_notifies_nobody(lab, cluster):
+    alert = Receiver(lab)
+    c = start(cluster(timing=SLOW_HEARTBEAT, service=None, groups=serving_web(lab), extra=alert.section))
+    c.haven("maintenance", "resource", "web", "echo", "on", "12m")
+    c.machine("alpha").kill(c.machine("alpha").pids("lab-echo"))
+    sleep(14 * 60)
+    assert alert.all() == [] and c["alpha"].status()["health"] == "ok"
+
+
+def test_resource_in_maintenance_does_not_excuse_another(lab, cluster):
+    alert = Receiver(lab)
+    c = start(cluster(service=None, groups=serving_web(lab), extra=alert.section))
+    c.haven("maintenance", "resource", "web", "echo", "on")
+    c.machine("alpha").kill(c.machine("alpha").pids("sleep", "2d"))
+    wait_for(lambda: "down group-failed web" in alert.summaries(), 10 + LATENCY, alert.summaries)
+
+
+@pytest.mark.parametrize("nodes, arbiter", [(2, "ping"), (3, "none")])
+def test_first_start_is_no_incident(lab, cluster, nodes, arbiter):
+    """The administrator starts one node after the other, and the service needs long to start."""
+    alert = Receiver(lab)
+    slow = "script app { command = %s  start-timeout = 1m }" % program(lab, "slow", SLOW_START)
+    c = cluster(nodes=nodes, arbiter=arbiter, extra=alert.section, groups=[group_text("web", PAIR, "10.77.0.111", first=slow)])
+    run(haven_program(), "keygen", c.key_path)
+    for name in c.nodes:
+        c[name].init()
+        c[name].start()
+        sleep(70)
+    assert alert.all() == [] and c["alpha"].status()["health"] == "ok"
+    c.power_cut("beta")
+    sleep(20)
+    assert alert.summaries() == ["down node-down beta"]
+
+
+def test_node_that_never_joins_is_reported(lab, cluster):
+    alert = Receiver(lab)
+    c = cluster(timing=SLOW_HEARTBEAT, extra=alert.section)
+    run(haven_program(), "keygen", c.key_path)
+    c["alpha"].init()
+    c["alpha"].start()
+    sleep(PLANNED_WORK - LATENCY)
+    assert alert.all() == []
+    wait_for(lambda: "down node-down beta" in alert.summaries(), 3 * LATENCY, alert.summaries)
+
+
+def test_node_that_is_missing_after_a_power_failure_is_reported_at_once(lab, cluster):
+    alert = Receiver(lab)
+    c = start(cluster(nodes=3, arbiter="none", extra=alert.section))
+    c.power_cut_all()
+    c.power_on("alpha")
+    wait_for(lambda: {"down node-down beta", "quorum quorum-lost -"} <= set(alert.summaries()), 30, alert.summaries)

@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/alert.h"
+#include "daemon/core/monitoring/excuses.h"
 #include "daemon/core/problems/problems.h"
 
 #include <stdlib.h>
@@ -16,19 +17,9 @@
 
 /* An incident is announced after this time even if the cluster has not settled. A group that is still starting
  * has become a confirmed problem by then. */
-#define SETTLE_MAX span_s(30)
-/* A problem that begins within this time around the failure of a node or its network is a consequence. */
-#define CONSEQUENCE_BEFORE span_s(15)
-#define CONSEQUENCE_AFTER  span_s(120)
-#define CONSEQUENCE_GRACE  span_s(40)  /* How long a consequence may outlast its cause unannounced. */
-#define PLANNED_WORK_MAX   span_s(600) /* How long a node may be offline or have a problem by plan. */
-#define WITNESS_REBOOT_MAX span_s(300) /* The nodes cannot tell its reboot from a failure. */
-#define FLAP_WINDOW        span_s(300) /* A second failure within this time is flapping. */
-#define LASTING_FAILURE    span_s(60)  /* A flapping object that stays down this long is reported again. */
-#define CLOCK_SLACK        span_s(2)   /* Problems are noticed later than the moves that they cause. */
-
-#define GROUP_FAILURES "group-failed group-blocked group-not-running group-check-down resource-failed"
-#define NODE_FAILURES  "node-offline interface-down gateway-unreachable node-check-down link-down link-one-way"
+#define SETTLE_MAX      span_s(30)
+#define FLAP_WINDOW     span_s(300) /* A second failure within this time is flapping. */
+#define LASTING_FAILURE span_s(60)  /* A flapping object that stays down this long is reported again. */
 
 /* The incidents whose notifications are not `problem` and `resolved`, with the kinds of their events. */
 static const struct incident_type {
@@ -100,6 +91,11 @@ static struct cluster_incident load(const struct monitoring *mon, const struct p
         return i;
 }
 
+bool monitoring_is_announced(const struct monitoring *mon, const struct problem *p)
+{
+        return load(mon, p).announced;
+}
+
 static void store(struct monitoring *mon, const struct cluster_incident *i)
 {
         uint8_t bytes[CLUSTER_INCIDENT_RECORD_MAX];
@@ -111,17 +107,6 @@ static void store(struct monitoring *mon, const struct cluster_incident *i)
 
 /* --- Acknowledgments and silences --- */
 
-/* Returns whether the object of the problem is a real server with this address and, unless it is 0, port. */
-static bool is_real_server(const struct problem *p, const struct ip *ip, uint16_t port)
-{
-        struct ip own;
-        uint16_t own_port;
-
-        return text_starts_with(p->object, "real ") &&
-               ip_parse_endpoint(p->object + strlen("real "), &own, &own_port) == 0 && ip_equal(&own, ip) &&
-               (port == 0 || port == own_port);
-}
-
 static bool covers(const struct monitoring *mon, const struct watch_suppression *m, const struct problem *p)
 {
         struct ip ip;
@@ -130,7 +115,8 @@ static bool covers(const struct monitoring *mon, const struct watch_suppression 
         if (m->type == SUPPRESSION_ACKNOWLEDGED && p->since_us > m->since_wall_us)
                 return false;
         if (m->about[0] == '@')
-                return ip_parse_endpoint(m->about + 1, &ip, &port) == 0 && is_real_server(p, &ip, port);
+                return ip_parse_endpoint(m->about + 1, &ip, &port) == 0 &&
+                       monitoring_is_real_server(p, &ip, port);
         /* A cluster often has the name of its group. The name then selects the group only. */
         return strcmp(m->about, p->group) == 0 || strcmp(m->about, p->node) == 0 ||
                strcmp(m->about, p->code) == 0 ||
@@ -199,10 +185,10 @@ static void begin(struct monitoring *mon, const struct problem *identity, const 
         store(mon, &i);
 }
 
-/* A watch has incidents of its own, and maintenance is not a failure. */
+/* A watch has incidents of its own. */
 static bool is_incident(const struct problem *p)
 {
-        return p->confirmed && !text_has_word("watch-down watch-unknown maintenance", p->code);
+        return p->confirmed && !text_has_word("watch-down watch-unknown", p->code);
 }
 
 static void begin_from_problem(struct monitoring *mon, const struct problem *p)
@@ -395,117 +381,6 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
 void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
 {
         monitoring_on_event(core, on, kind, CODE_NONE, subject, text);
-}
-
-/* --- Causes and consequences --- */
-
-/* Returns the node that the problem is about, also if that node is a real server, or -1. */
-static int find_affected_node(const struct config *c, const struct problem *p)
-{
-        for (int node = 0; node < (int)c->node_count; node++)
-                for (size_t k = 0; k < c->node[node].address_count; k++)
-                        if (is_real_server(p, &c->node[node].address[k], 0))
-                                return node;
-        return p->node[0] ? config_find_node(c, p->node) : -1;
-}
-
-static bool has_shut_down(const struct core *core, int node)
-{
-        struct state_reason reason;
-
-        return cluster_node_status(core->cluster, (uint8_t)node, instant_now(), &reason) == NODE_OFFLINE &&
-               reason.code == CODE_NODE_LEFT;
-}
-
-/* Returns whether the problem is still excused, if it must be announced after `limit`. The announcement follows
- * CONSEQUENCE_GRACE after the end of an excuse. */
-static bool is_within(const struct problem *p, span limit)
-{
-        return wall_now().us - p->since_us < span_sub(limit, CONSEQUENCE_GRACE).us;
-}
-
-static bool is_timed_standby(const struct member *m)
-{
-        return m->standby && m->standby_left.us > 0;
-}
-
-/* Returns whether a standby still excuses that the group cannot fail over. A standby is the cause if it has
- * left the group only one node, or if the problem began with it. */
-static bool is_planned_loss_of_failover(const struct monitoring *mon, int group, const struct problem *p)
-{
-        const struct config_group *g = &mon->core->config->group[group];
-        const struct member *member = cluster_document(mon->core->cluster)->member;
-        size_t in_service = 0;
-
-        for (size_t k = 0; k < g->node_count; k++)
-                in_service += !member[g->node[k]].standby;
-        for (size_t k = 0; k < g->node_count; k++) {
-                const struct member *m = &member[g->node[k]];
-                bool is_recent = mon->in_service_at_us[g->node[k]] >= p->since_us - CONSEQUENCE_BEFORE.us;
-
-                if (m->standby && (in_service <= 1 || is_recent) &&
-                    (is_timed_standby(m) || is_within(p, PLANNED_WORK_MAX)))
-                        return true;
-        }
-        return false;
-}
-
-/* Returns whether an operator's standby, detach, shutdown, reboot or maintenance explains the problem. */
-static bool is_planned(const struct monitoring *mon, const struct problem *p)
-{
-        const struct core *core = mon->core;
-        int node = find_affected_node(core->config, p), group = config_find_group(core->config, p->group);
-        const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
-
-        if (a && a->maintenance.on && !a->maintenance.resource)
-                return true;
-        if (core->witness && strcmp(p->code, "arbiter-unreachable") == 0 &&
-            cluster_has_lease(core->cluster, instant_now()) && is_within(p, WITNESS_REBOOT_MAX))
-                return true;
-        if (group >= 0 && strcmp(p->code, "no-failover") == 0)
-                return is_planned_loss_of_failover(mon, group, p);
-        if (node < 0 || p->severity == SEVERITY_SERVICE_DOWN)
-                return false;
-        const struct member *m = &cluster_document(core->cluster)->member[node];
-        /* A standby stops the node's real servers. */
-        if (is_timed_standby(m) && strcmp(p->code, "real-server-down") == 0)
-                return true;
-        return (m->standby || m->detached || has_shut_down(core, node)) && is_within(p, PLANNED_WORK_MAX);
-}
-
-/* Returns whether `p` is a symptom of the failure `cause` of a node or its network. */
-static bool is_symptom(const struct monitoring *mon, const struct problem *p, const struct problem *cause)
-{
-        int node = find_affected_node(mon->core->config, p);
-        bool same_node = node >= 0 && strcmp(mon->core->config->node[node].name, cause->node) == 0;
-
-        if (cause == p || !cause->confirmed || !text_has_word(NODE_FAILURES, cause->code) ||
-            p->since_us < cause->since_us - CONSEQUENCE_BEFORE.us ||
-            p->since_us > cause->since_us + CONSEQUENCE_AFTER.us)
-                return false;
-        /* Of two such failures, the one that was announced or is listed first is the cause. */
-        if (text_has_word(NODE_FAILURES, p->code) && cause > p && !load(mon, cause).announced)
-                return false;
-        if (strcmp(p->code, "real-server-down") == 0)
-                return same_node;
-        return same_node || node < 0 || !cause->node[0] ? !text_starts_with(p->code, "failure-")
-                                                        : p->severity == SEVERITY_WARNING;
-}
-
-/* `p` is an item of the list of problems. An offline node and an outage are never mere consequences. */
-static bool has_cause(const struct monitoring *mon, const struct problem *p)
-{
-        const struct problem_list *list = core_problems_get_list(mon->core);
-
-        if (strcmp(p->code, "node-offline") == 0)
-                return false;
-        if (p->severity == SEVERITY_SERVICE_DOWN)
-                return p->caused_by && strcmp(list->item[p->caused_by - 1].code, p->code) == 0 &&
-                       !text_has_word(GROUP_FAILURES, p->code);
-        for (size_t k = 0; k < list->count; k++)
-                if (is_symptom(mon, p, &list->item[k]))
-                        return true;
-        return p->caused_by;
 }
 
 /* --- Notifications --- */
@@ -752,7 +627,7 @@ static bool observe(struct monitoring *mon, const struct survey *s, struct clust
         instant now = wall_now();
         span delay = p || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
 
-        if (!i->announced && (is_planned(mon, &i->problem) || (p && has_cause(mon, p)))) {
+        if (!i->announced && monitoring_is_excused(mon, &i->problem, p)) {
                 i->consequence = true;
                 i->wait_until.us = 0;
         } else if (i->consequence) {
@@ -836,9 +711,6 @@ void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role r
         struct cluster_incident i;
         char announcer[80];
 
-        for (size_t k = 0; k < mon->core->config->node_count; k++)
-                if (!cluster_document(mon->core->cluster)->member[k].standby)
-                        mon->in_service_at_us[k] = wall_now().us;
         if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self) {
                 format_announcer(mon->core, (uint8_t)mon->core->self, announcer);
                 monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, ""),

@@ -7,6 +7,7 @@
 #include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "daemon/core/monitoring/excuses.h"
 #include "monitor/watch/trap_record.h"
 
 #include <errno.h>
@@ -444,6 +445,7 @@ static void on_tick(void *user)
 
         core_watch_update(mon->core);
         if (mon->core->problems && !mon->core->exiting) {
+                monitoring_update_excuses(mon);
                 monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
                 monitoring_update_incidents(mon, get_alert_delivery_role(mon, instant_now()));
         }
@@ -498,6 +500,7 @@ int core_watch_open(struct core *core)
         if (error)
                 return error;
         monitoring_load_alert_state(mon);
+        monitoring_note_first_start(mon);
         loop_timer_start(mon->tick, span_ms(TICK_MS), span_ms(TICK_MS));
         return 0;
 }

@@ -58,8 +58,10 @@ struct monitoring {
         /* Announced problems that have disappeared, but too recently to be announced as resolved. In these
          * entries, `since_us` is the time at which the problem disappeared. */
         struct problem_list disappeared_problems;
-        /* When each node was last seen outside standby, in UTC; 0 if this haven-core has never seen that. */
+        /* When each node was last seen outside standby and maintenance, in UTC; 0 if that was not seen. */
         int64_t in_service_at_us[NODES_MAX];
+        /* When a node had last never joined, or no group had ever run, in UTC; 0 if that was not seen. */
+        int64_t incomplete_at_us;
 };
 
 struct watch_time monitoring_now(void);
@@ -110,7 +112,7 @@ bool monitoring_has_recovered(const struct core *core, const struct problem *p);
  * cannot be observed now. */
 span monitoring_problem_clear_delay(const struct core *core, const struct problem *p);
 
-/* Begins, reports and ends the incidents of the cluster. Called once a second. This function and the next five
+/* Begins, reports and ends the incidents of the cluster. Called once a second. This function and the next six
  * are defined in incidents.c. */
 void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role role);
 /* Handles an event of the notification type `on`. */
@@ -120,9 +122,12 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
 void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n);
 /* Records that an older release has reported the problem, unless it has an incident. */
 void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p);
+bool monitoring_is_announced(const struct monitoring *mon, const struct problem *p);
 /* Returns whether the suppression covers an open incident of the cluster. */
 bool monitoring_covers_incident(const struct monitoring *mon, const struct watch_suppression *mark);
 void monitoring_describe_impact(void *user, const struct notification *lead, char *text, size_t size);
+/* Returns whether any node has ever completed a start of the group. Defined in group_uptime.c. */
+bool monitoring_has_group_run(const struct monitoring *mon, const char *group);
 /* Replicates the results of the node and group health checks that run on this node, so that other nodes can
  * display them. Called once a second. Defined in check_results.c. */
 void monitoring_publish_check_results(struct monitoring *mon);

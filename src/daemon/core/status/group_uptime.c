@@ -82,6 +82,16 @@ int64_t core_group_start_time(const struct core *core, int group, int node, stru
         return find_start_record(core, group, node, epoch, &p) ? p.wall_us : 0;
 }
 
+bool monitoring_has_group_run(const struct monitoring *mon, const char *group)
+{
+        const struct config *c = mon->core->config;
+
+        for (size_t node = 0; node < c->node_count; node++)
+                if (alert_state_get(mon->alert_state, start_record_key(group, c->node[node].name)))
+                        return true;
+        return false;
+}
+
 /* --- Recording on the active node --- */
 
 struct journal_search {
