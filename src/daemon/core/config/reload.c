@@ -10,6 +10,7 @@
 #include "daemon/core/config/loader.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/core.h"
+#include "daemon/core/monitoring/watch.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
@@ -653,8 +654,10 @@ static const char *validate_and_apply_config(struct core *core, struct loaded_co
         struct config *old = differs ? core_apply_config(core, fresh->config, &confirm, r->to) : NULL;
         if (differs && !old)
                 return NULL;
-        if (!differs)
+        if (!differs) {
                 core_problems_recheck(core);
+                alert_queue_retry_now(core->monitoring->alert_queue, NULL);
+        }
         bool others = apply_key_changes(core, &fresh->keys, r->to);
         if (!differs)
                 return others ? "no other difference" : wrong ? NULL : no_difference;
