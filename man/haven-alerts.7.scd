@@ -165,7 +165,12 @@ these placeholders:
 - *{{severity}}*: *critical* for an outage, *error* for lost redundancy, *info* for a recovery, and otherwise *warning*.
 
 The values are escaped for JSON strings. With another Content-Type in *header*, they are escaped for a form
-(application/x-www-form-urlencoded), for XML or HTML, or else not at all. See *EXAMPLES*.
+(application/x-www-form-urlencoded), for XML or HTML, or else not at all. *haven check* rejects a template for JSON that is not valid JSON,
+and a placeholder in *url* or *header*. See *EXAMPLES*.
+
+A template with both *{{action}}* and *{{incident}}* resolves every key that it has triggered. Such an alert always reports incidents
+instead of events, and *on* selects their types. A *split*, *blocked* or *fenced* event has its own key, which is resolved when the group or
+node has no problem of that severity left.
 
 # SETTINGS
 

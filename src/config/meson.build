@@ -25,7 +25,7 @@ config_lib = static_library(
   'validate/constraints.c', 'validate/fence_targets.c', 'validate/links.c', 'validate/validate.c', 'validate/watch.c',
   'validate/resource/address.c', 'validate/resource/cloud_provider.c', 'validate/resource/director.c', 'validate/resource/filesystem.c',
   'validate/resource/gluster.c', 'validate/resource/mirror.c', 'validate/resource/replication.c',
-  'value/address.c', 'value/group.c', 'value/cluster.c', 'value/period.c', 'value/template.c', 'value/watch.c',
+  'value/address.c', 'value/group.c', 'value/cluster.c', 'value/json_syntax.c', 'value/period.c', 'value/template.c', 'value/watch.c',
   include_directories: inc,
   c_args: [optimize_sanitized, curl.version().version_compare('<7.87') or curl.version().version_compare('>=8.6') ? ['-DCURL_BEGINS_TLS_IN_LDAP'] : []],
   dependencies: [base, cluster, config_check])

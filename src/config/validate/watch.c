@@ -5,7 +5,9 @@
 #include "base/parse.h"
 #include "config/alert.h"
 #include "config/parser/argv.h"
+#include "config/strict.h"
 #include "config/validate/validate.h"
+#include "config/value/template.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -158,6 +160,25 @@ static void reject_duplicate_command(struct config_tree *t, const struct config 
         }
 }
 
+static void validate_template(struct config_tree *t, const struct config_alert *a)
+{
+        int line = config_find_template_error(a);
+        bool is_misplaced = config_has_placeholder(a->url);
+
+        if (line > 0)
+                config_error(
+                        t, a->place,
+                        "alert %s: line %d of 'body' is not valid JSON; check the commas and brackets, and quote each placeholder, or set another Content-Type in 'header'",
+                        a->name, line);
+        for (char **header = a->header; header && *header; header++)
+                is_misplaced |= config_has_placeholder(*header);
+        if (is_misplaced)
+                config_error(
+                        t, a->place,
+                        "alert %s: a placeholder in 'url' or 'header' would be sent literally; move it to 'body'",
+                        a->name);
+}
+
 static void validate_alert(struct config_tree *t, const struct config *c, size_t i)
 {
         const struct config_alert *a = &c->alert[i];
@@ -191,6 +212,8 @@ static void validate_alert(struct config_tree *t, const struct config *c, size_t
                 config_error(t, a->place,
                              "alert %s: both 'body' and 'style' define the request; remove one of them",
                              a->name);
+        if (config_is_strict())
+                validate_template(t, a);
         reject_duplicate_command(t, c, i);
 }
 

@@ -1,6 +1,10 @@
 /* Parses and expands the template for the body of a webhook's request. */
 #include "config/value/template.h"
 
+#include "base/cleanup.h"
+#include "base/system/memory_file.h"
+#include "config/value/json_syntax.h"
+
 #include <ctype.h>
 #include <string.h>
 
@@ -53,14 +57,21 @@ static void write_escaped(const char *type, const char *value, FILE *to)
         }
 }
 
-void config_expand_template(const struct config_alert *a,
-                            const char *const values[static TEMPLATE_VALUE_COUNT], FILE *to)
+static const char *get_content_type(const struct config_alert *a)
 {
-        const char *type = "json";
+        const char *type = "application/json";
 
         for (char **header = a->header; header && *header; header++)
                 if (strncasecmp(*header, "Content-Type:", strlen("Content-Type:")) == 0)
                         type = *header;
+        return type;
+}
+
+void config_expand_template(const struct config_alert *a,
+                            const char *const values[static TEMPLATE_VALUE_COUNT], FILE *to)
+{
+        const char *type = get_content_type(a);
+
         for (char **line = a->body; *line; line++) {
                 for (const char *at = *line; *at; at++) {
                         int i = find_placeholder(at);
@@ -74,4 +85,50 @@ void config_expand_template(const struct config_alert *a,
                 if (line[1])
                         fputc('\n', to);
         }
+}
+
+bool config_template_uses(const struct config_alert *a, enum template_value value)
+{
+        for (char **line = a->body; line && *line; line++)
+                for (const char *at = *line; (at = strstr(at, "{{")); at++)
+                        if (find_placeholder(at) == (int)value)
+                                return true;
+        return false;
+}
+
+bool config_has_placeholder(const char *text)
+{
+        for (const char *at = text; (at = strstr(at, "{{")); at++)
+                if (find_placeholder(at) >= 0)
+                        return true;
+        return false;
+}
+
+/* Types such as application/x-ndjson and application/jsonl have several values. */
+static bool is_single_json_value(const char *type)
+{
+        const char *json = strcasestr(type, "json");
+
+        return json && strchr("/+", json[-1]) && strchr("; ", json[strlen("json")]);
+}
+
+int config_find_template_error(const struct config_alert *a)
+{
+        const char *values[TEMPLATE_VALUE_COUNT];
+        auto_free char *text = NULL;
+        size_t size;
+        int line = 1;
+
+        if (!a->body || !is_single_json_value(get_content_type(a)))
+                return 0;
+        /* This value is valid only in a string, and not after a backslash. */
+        for (int i = 0; i < TEMPLATE_VALUE_COUNT; i++)
+                values[i] = "x";
+        FILE *to = memory_stream_open(&text, &size);
+        config_expand_template(a, values, to);
+        fclose(to);
+        const char *error = json_syntax_find_error(text);
+        for (const char *at = text; error && at < error; at++)
+                line += *at == '\n';
+        return error ? line : 0;
 }

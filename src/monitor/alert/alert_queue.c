@@ -76,6 +76,8 @@ static struct alert_destination *find_or_add_destination(struct alert_queue *que
 
 /* --- Pending notifications --- */
 
+static void schedule_delivery(struct alert_queue *queue, span after);
+
 static void record_dropped_notification(struct alert_destination *dest)
 {
         dest->dropped++;
@@ -189,7 +191,8 @@ void alert_queue_put(struct alert_queue *queue, int alert, struct notification n
                         "alert %s: cannot queue an alert (%s), so it will not be delivered. The lost alert was \"%s %s: %s\"",
                         a->name, strerror(-error), config_alert_event_name(n.event), n.subject, n.text);
         queue->hooks.on_change(queue->hooks.user);
-        alert_queue_deliver_due(queue);
+        /* The caller may queue many more, or be in the middle of a reload. */
+        schedule_delivery(queue, SPAN_ZERO);
 }
 
 void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
@@ -894,11 +897,12 @@ static void free_removed_destinations(struct alert_queue *queue)
 
 void alert_queue_retry_now(struct alert_queue *queue, const char *alert)
 {
+        for (size_t i = 0; !alert && i < queue->config->alert_count; i++)
+                set_pause(queue, queue->config->alert[i].name, SPAN_ZERO);
         for (struct alert_destination *dest = queue->destinations; dest != NULL; dest = dest->next)
-                if (dest->retry_delay.us > 0 && (alert == NULL || strcmp(dest->name, alert) == 0)) {
+                if (dest->retry_delay.us > 0 && (alert == NULL || strcmp(dest->name, alert) == 0))
                         dest->retry_at = INSTANT_LONG_AGO;
-                        schedule_delivery(queue, span_ms(1));
-                }
+        schedule_delivery(queue, span_ms(1));
 }
 
 void alert_queue_reload(struct alert_queue *queue, const struct config *config, int self)
@@ -907,10 +911,6 @@ void alert_queue_reload(struct alert_queue *queue, const struct config *config, 
         queue->self = self;
         erase_orphaned_records(queue);
         free_removed_destinations(queue);
-        /* The receiver that has requested a pause may have been replaced. */
-        for (size_t i = 0; i < config->alert_count; i++)
-                set_pause(queue, config->alert[i].name, SPAN_ZERO);
-        schedule_delivery(queue, span_ms(1));
         alert_queue_retry_now(queue, NULL);
 }
 

@@ -90,7 +90,8 @@ void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_
 /* Reports problems to `to` if notifications cannot be delivered, were dropped recently, or are delayed by the
  * rate limit. */
 void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to);
-/* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts. */
+/* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts, and also ends the
+ * waits that receivers have requested. */
 void alert_queue_retry_now(struct alert_queue *queue, const char *alert);
 /* Sets the delay before the first retry of a failed delivery. The default is 1 s. */
 void alert_queue_set_retry_delay(struct alert_queue *queue, span first);

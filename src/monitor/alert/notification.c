@@ -122,6 +122,9 @@ static int rank_in_message(const struct notification *one, const struct notifica
         }
         if (informational)
                 return one->event == ALERT_MOVED ? RANK_DETAIL : RANK_RECOVERY;
+        /* The condition may have ended by now, and the failure that has caused it says more. */
+        if (one->event & SINGULAR_TYPES)
+                return RANK_FAILURE;
         return RANK_FAILURE + 2 * (int)one->severity + (one->event == ALERT_FLAPPING);
 }
 

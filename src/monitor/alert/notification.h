@@ -30,6 +30,8 @@ struct notification {
         int64_t since_us;  /* When the failure or the recovery began. */
 };
 
+/* The types of events that no recovery follows. */
+#define SINGULAR_TYPES      (ALERT_SPLIT_BRAIN | ALERT_FENCED | ALERT_BLOCKED)
 #define INFORMATIONAL_TYPES (ALERT_UP | ALERT_MOVED | ALERT_ACKNOWLEDGED | ALERT_RESOLVED)
 /* Returns true if the notification needs no action: something has recovered, moved, or been acknowledged or
  * resolved. */

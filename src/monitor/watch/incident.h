@@ -12,7 +12,8 @@
 /* The notifications that one alert has received about the current failure. */
 struct incident_notify_state {
         bool notified;
-        /* The alert reported that the service cannot be checked ("unknown"), rather than that it is down. */
+        /* The alert reported that the service cannot be checked ("unknown"), rather than that it is down. For an
+         * incident of the cluster: the alert has reported a lower severity. The failure is then reported again. */
         bool uncheckable;
         bool ack_notified;
         uint32_t reminder_count; /* The number of reminders sent because the failure continues. */

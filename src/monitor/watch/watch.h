@@ -189,3 +189,5 @@ bool watches_test_and_clear_changed(struct watches *w, size_t i);
 void watches_mark_changed(struct watches *w, size_t i);
 /* Returns true if any service that this suppression covers is failing. */
 bool watches_suppression_covers_failure(const struct watches *w, const struct watch_suppression *mark);
+/* Returns whether the alert with this name has reported the present failure of the service. */
+bool watch_target_has_notified(const struct watches *w, const struct watch_target *t, const char *alert);

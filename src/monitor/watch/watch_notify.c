@@ -170,6 +170,10 @@ static void send_notification(const struct notify_context *ctx, struct watch_tar
                  watch_target_name(ctx->w, t, name), (long long)about_us,
                  t->incident.notify_state[alert].reminder_count);
         ctx->on_notification(ctx->user, &notice);
+        /* Flapping opens a pager's incident, even if no failure has. */
+        if (on == ALERT_FLAPPING && config_alert_is_pager(a) && !t->incident.notify_state[alert].notified)
+                t->incident.notify_state[alert] =
+                        (struct incident_notify_state){.notified = true, .notified_at = ctx->time->now};
 }
 
 /* Returns true if the failure has lasted as long, and has occurred as often, as the alert requires. */
@@ -220,6 +224,14 @@ static void detect_flapping(const struct notify_context *ctx, struct watch_targe
                 t->incident.flapping = false;
                 t->incident.changed = true;
         }
+}
+
+bool watch_target_has_notified(const struct watches *w, const struct watch_target *t, const char *alert)
+{
+        for (size_t i = 0; i < w->config->alert_count; i++)
+                if (t->incident.notify_state[i].notified && strcmp(w->config->alert[i].name, alert) == 0)
+                        return true;
+        return false;
 }
 
 bool watch_target_is_settled(const struct watch_target *t)

@@ -8,6 +8,7 @@
 #include "base/duration.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "cluster/placement/placement.h"
 #include "config/alert.h"
 #include "daemon/core/monitoring/excuses.h"
 #include "daemon/core/problems/problems.h"
@@ -35,6 +36,10 @@ static const struct incident_type {
         {"real-server-down", ALERT_DOWN, "problem", "problem"},
         {"virtual-service-down", ALERT_DOWN, "problem", "problem"},
         {"no-quorum", ALERT_QUORUM_LOST, "quorum-lost", "problem"},
+        /* Only a pager has these incidents. Their codes are the names of the types. */
+        {"split", ALERT_SPLIT_BRAIN, "split", "problem"},
+        {"blocked", ALERT_BLOCKED, "group-blocked", "problem"},
+        {"fenced", ALERT_FENCED, "fence", "problem"},
         {NULL, ALERT_PROBLEM, "problem", "problem"},
 };
 
@@ -50,6 +55,12 @@ static const struct incident_type *get_type(const struct problem *p)
 static instant wall_now(void)
 {
         return (instant){instant_wall_clock_us()};
+}
+
+static bool is_served(const struct core *core, int group)
+{
+        return monitoring_is_group_running(core, group) ||
+               cluster_serving_node(core->cluster, (uint8_t)group, instant_now()) != NODE_NONE;
 }
 
 /* --- Records --- */
@@ -170,7 +181,9 @@ static void begin(struct monitoring *mon, const struct problem *identity, const 
                 i.problem.severity = identity->severity;
                 i.problem.since_us = is_worse ? wall_now().us : identity->since_us;
                 i.announced = i.consequence = i.withheld = false;
-                memset(i.state.notify_state, 0, sizeof(i.state.notify_state));
+                /* An alert that has been notified must get the end, even if this failure is never announced. */
+                for (size_t k = 0; k < ALERTS_MAX; k++)
+                        i.state.notify_state[k].uncheckable = i.state.notify_state[k].notified;
                 text_copy(i.kind, sizeof(i.kind), kind);
         }
         if (!i.failing) {
@@ -185,10 +198,15 @@ static void begin(struct monitoring *mon, const struct problem *identity, const 
         store(mon, &i);
 }
 
+static bool is_watch_problem(const struct problem *p)
+{
+        return text_has_word("watch-down watch-unknown", p->code);
+}
+
 /* A watch has incidents of its own. */
 static bool is_incident(const struct problem *p)
 {
-        return p->confirmed && !text_has_word("watch-down watch-unknown", p->code);
+        return p->confirmed && !is_watch_problem(p);
 }
 
 static void begin_from_problem(struct monitoring *mon, const struct problem *p)
@@ -222,7 +240,7 @@ void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p)
 /* Returns whether the alert gets the failures and recoveries of incidents, rather than events. */
 static bool follows_incidents(const struct config_alert *a)
 {
-        return config_alert_reports_all_incidents(a) || a->unacknowledged.us > 0;
+        return config_alert_reports_all_incidents(a) || a->unacknowledged.us > 0 || config_alert_is_pager(a);
 }
 
 static void notify_event(struct monitoring *mon, const struct problem *identity, struct notification n)
@@ -233,17 +251,53 @@ static void notify_event(struct monitoring *mon, const struct problem *identity,
         n.incident = incident_key(identity);
         for (int k = 0; k < (int)mon->core->config->alert_count; k++) {
                 const struct config_alert *a = &mon->core->config->alert[k];
-                /* These types have no recovery, so no incident reports them. */
-                bool is_singular = n.event & (ALERT_SPLIT_BRAIN | ALERT_FENCED | ALERT_BLOCKED);
                 bool is_awaited = n.event & (ALERT_UP | ALERT_RESOLVED) && i.state.notify_state[k].notified;
+                unsigned types = config_alert_get_types(a);
+                /* No incident of the cluster reports the problem of a watch. */
+                bool gets_event = is_watch_problem(identity) ? a->on & (ALERT_PROBLEM | ALERT_RESOLVED) &&
+                                                                       a->unacknowledged.us == 0
+                                                             : !follows_incidents(a);
 
-                if (config_alert_get_types(a) & n.event && alert_matches_subject(a, n.subject) &&
-                    (!silenced || is_awaited) &&
-                    (is_singular ? a->unacknowledged.us == 0
-                                 : !follows_incidents(a) &&
-                                           !(i.state.flapping && config_alert_get_types(a) & ALERT_FLAPPING)))
+                is_awaited |= n.event == ALERT_RESOLVED && config_alert_is_pager(a);
+                if (gets_event && types & n.event && alert_matches_subject(a, n.subject) &&
+                    (!silenced || is_awaited) && !(i.state.flapping && types & ALERT_FLAPPING))
                         alert_queue_put(mon->alert_queue, k, n, NULL);
         }
+}
+
+/* Reports an event that no recovery follows. For a pager, the event begins an incident, so that its key ends. */
+static void notify_singular_event(struct monitoring *mon, struct problem identity, struct notification n)
+{
+        const struct config *c = mon->core->config;
+        bool has_paged = false;
+
+        if (find_suppression(mon, &identity, false))
+                return;
+        text_copy(identity.code, sizeof(identity.code), config_alert_event_name(n.event));
+        if (identity.group[0])
+                identity.node[0] = '\0';
+        if (!n.subject[0])
+                text_format(identity.object, sizeof(identity.object), "cluster %s", c->cluster);
+        struct cluster_incident i = load(mon, &identity);
+        n.incident = incident_key(&identity);
+        for (int k = 0; k < (int)c->alert_count; k++) {
+                const struct config_alert *a = &c->alert[k];
+
+                if (!(config_alert_get_types(a) & n.event) || !alert_matches_subject(a, n.subject) ||
+                    a->unacknowledged.us > 0)
+                        continue;
+                alert_queue_put(mon->alert_queue, k, n, NULL);
+                i.state.notify_state[k].notified = config_alert_is_pager(a);
+                i.state.notify_state[k].notified_at = wall_now();
+                has_paged |= config_alert_is_pager(a);
+        }
+        describe(&i, &n);
+        text_copy(i.kind, sizeof(i.kind), n.kind);
+        i.problem.severity = n.severity;
+        i.failing = i.announced = true;
+        i.wait_until.us = 0;
+        if (has_paged)
+                store(mon, &i);
 }
 
 /* A program can act on the location of a group, for example to update DNS, so no silence withholds these events. */
@@ -282,6 +336,21 @@ static struct problem identify_event(const struct core *core, const char *kind, 
         else if (g >= 0)
                 text_copy(p.node, sizeof(p.node), core->config->node[core->self].name);
         return p;
+}
+
+/* Returns the effect on clients of an event of the type `on`. */
+static enum problem_severity get_event_severity(const struct core *core, unsigned on,
+                                                const struct problem *identity)
+{
+        int g = config_find_group(core->config, identity->group);
+
+        if (on & INFORMATIONAL_TYPES || (g < 0 && !identity->node[0]))
+                return SEVERITY_WARNING;
+        if (g < 0)
+                return on == ALERT_QUORUM_LOST ? SEVERITY_SERVICE_DOWN : SEVERITY_REDUNDANCY_LOST;
+        if (placement_stopped_groups(core->settings, cluster_document(core->cluster)) & 1ULL << g)
+                return SEVERITY_REDUNDANCY_LOST;
+        return on == ALERT_SPLIT_BRAIN || !is_served(core, g) ? SEVERITY_SERVICE_DOWN : identity->severity;
 }
 
 /* A node that fails counts even if it is back before its problem is confirmed. */
@@ -361,13 +430,18 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
                 return;
         }
         struct problem identity = identify_event(core, kind, subject);
-        struct notification n = {.event = on, .since_us = identity.since_us};
+        struct notification n = {.event = on,
+                                 .severity = get_event_severity(core, on, &identity),
+                                 .since_us = identity.since_us};
         text_copy(n.kind, sizeof(n.kind), kind);
         text_copy(n.subject, sizeof(n.subject), subject);
         text_copy(n.text, sizeof(n.text), text);
         text_format(n.summary, sizeof(n.summary), "%s%s%.*s", subject, subject[0] ? ": " : "",
                     (int)strcspn(text, ";"), text);
-        notify_event(mon, &identity, n);
+        if (on & SINGULAR_TYPES)
+                notify_singular_event(mon, identity, n);
+        else
+                notify_event(mon, &identity, n);
         if (on == ALERT_MOVED || strcmp(kind, cluster_log_event_type_name(EVENT_GROUP_STARTED)) == 0)
                 notify_group_followers(mon, &n);
         /* The other failures of a node last long enough to be problems. */
@@ -402,8 +476,7 @@ enum impact { IMPACT_NONE, IMPACT_RUNS, IMPACT_MOVED, IMPACT_DOWN };
 static enum impact get_impact(const struct core *core, int group, int64_t since_us)
 {
         const struct problem_list *list = core_problems_get_list(core);
-        bool runs = monitoring_is_group_running(core, group) ||
-                    cluster_serving_node(core->cluster, (uint8_t)group, instant_now()) != NODE_NONE;
+        bool runs = is_served(core, group);
 
         for (const struct problem *p = list->item; p < list->item + list->count; p++)
                 if (p->severity == SEVERITY_SERVICE_DOWN && (p->confirmed || !runs) &&
@@ -551,6 +624,8 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
         if (!alert_matches_subject(a, monitoring_problem_subject(p)) ||
             !(failure & config_alert_get_types(a) || config_alert_reports_all_incidents(a)))
                 return;
+        if (get_type(p)->failure & SINGULAR_TYPES && !state->notified)
+                return;
         unsigned due = incident_next_notification(&i->state, mon->core->config, alert, &s);
         if (due == ALERT_UP) {
                 bool recovered = failure == ALERT_DOWN && monitoring_has_recovered(mon->core, p);
@@ -620,12 +695,25 @@ static const struct problem *find_problem(const struct survey *s, uint64_t key)
         return NULL;
 }
 
+/* A singular event has no problem of its own, so it lasts while its subject has one that is as severe. */
+static bool has_lasting_effect(const struct survey *s, const struct problem *event)
+{
+        for (const struct problem *p = s->list->item; p < s->list->item + s->list->count; p++)
+                if (p->severity >= event->severity &&
+                    strcmp(monitoring_problem_subject(p), monitoring_problem_subject(event)) == 0)
+                        return true;
+        return false;
+}
+
 /* Updates the delay of a failing incident. Returns whether the recovery has been observed. */
 static bool observe(struct monitoring *mon, const struct survey *s, struct cluster_incident *i,
                     const struct problem *p)
 {
         instant now = wall_now();
-        span delay = p || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
+        bool lasts =
+                p || (get_type(&i->problem)->failure & SINGULAR_TYPES && has_lasting_effect(s, &i->problem));
+        span delay =
+                lasts || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
 
         if (!i->announced && monitoring_is_excused(mon, &i->problem, p)) {
                 i->consequence = true;

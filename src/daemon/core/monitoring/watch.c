@@ -7,6 +7,7 @@
 #include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "config/alert.h"
 #include "daemon/core/monitoring/excuses.h"
 #include "monitor/watch/trap_record.h"
 
@@ -505,6 +506,28 @@ int core_watch_open(struct core *core)
         return 0;
 }
 
+/* Closes the incidents that pagers have for the services that a reload has removed. */
+static void resolve_removed_services(struct monitoring *mon, const struct watches *before)
+{
+        const struct config *c = mon->core->config;
+        char name[WATCH_TARGET_NAME_SIZE], id[WATCH_TARGET_NAME_SIZE + NAME_SIZE + 40];
+
+        for (size_t i = 0; i < watches_target_count(before); i++) {
+                const struct watch_target *t = watches_get_target(before, i);
+
+                for (int k = 0; k < (int)c->alert_count; k++) {
+                        if (!watch_target_has_notified(before, t, c->alert[k].name) ||
+                            !config_alert_is_pager(&c->alert[k]) ||
+                            watches_find_target(mon->watches, watch_target_name(before, t, name)) >= 0)
+                                continue;
+                        text_format(id, sizeof(id), "%s removed %s %lld", c->alert[k].name, name,
+                                    (long long)t->since_wall_us);
+                        alert_queue_add(mon->alert_queue, k, ALERT_RESOLVED, "watch", name,
+                                        "no longer monitored", id);
+                }
+        }
+}
+
 int core_watch_reload(struct core *core)
 {
         struct monitoring *mon = core->monitoring;
@@ -518,8 +541,9 @@ int core_watch_reload(struct core *core)
         mon->watches = fresh;
         mon->id = NULL;
         int error = build_check_ids(mon);
-        watches_free(before);
         alert_queue_reload(mon->alert_queue, core->config, core->self);
+        resolve_removed_services(mon, before);
+        watches_free(before);
         for (size_t i = 0; core->checker && i < old_count; i++)
                 if (!find_check_id(mon, old[i].id))
                         checker_stop_check(core->checker, old[i].id);

@@ -4,6 +4,7 @@
 #include "monitor/alert/delivery_history.h"
 
 #include "base/file.h"
+#include "base/problem/table.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -771,6 +772,24 @@ static void recipient_is_retried_for_five_days(void **state)
         end();
 }
 
+static bool is_drop_reported_after(span delay)
+{
+        struct problem_sink to = {.table = problem_table_new(),
+                                  .group = "",
+                                  .node = "beta",
+                                  .now = instant_add(instant_now(), delay)};
+        struct problem_list list = {0};
+        bool found = false;
+
+        alert_queue_report_problems(desk, &to);
+        assert_true(problem_table_end_pass(&to, &list) >= 0);
+        for (size_t i = 0; i < list.count; i++)
+                found |= strcmp(list.item[i].code, "alert-dropped") == 0;
+        problem_list_free(&list);
+        problem_table_free(to.table);
+        return found;
+}
+
 static void full_queue_keeps_outages_and_other_alerts(void **state)
 {
         begin("alert exec { name = a  most = \"1 in 1h\"  command = \"/bin/sh -c '" RECORD "'\" }\n"
@@ -780,6 +799,7 @@ static void full_queue_keeps_outages_and_other_alerts(void **state)
         alert_queue_add(desk, 1, ALERT_UP, "node-up", "alpha", "", NULL);
         for (int i = 0; i < ALERT_QUEUE_CAPACITY; i++)
                 alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "", NULL);
+        assert_true(is_drop_reported_after(span_s(880)) && !is_drop_reported_after(span_s(900)));
         alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         deliver_all_but(ALERT_QUEUE_CAPACITY - 2);
         assert_true(strstr(told(), "down web\n") && strstr(told(), "up alpha\n"));
