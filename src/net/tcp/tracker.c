@@ -129,6 +129,8 @@ static void review_lists(struct tracker *t)
 static void begin_resets(struct tracker *t, int group)
 {
         t->group[group].is_ready = true;
+        t->group[group].has_reported = false;
+        t->group[group].abandoned = 0;
         for (struct table_entry *e = t->table->entry; e < t->table->entry + t->table->used; e++)
                 if (e->state != ENTRY_FREE && e->group == group)
                         suspect(t, e);
@@ -326,21 +328,30 @@ static void advance(struct tracker *t, struct table_entry *e)
         } else if (e->is_forwarded || e->is_closing) {
                 set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
         } else {
+                t->group[e->group].abandoned += !e->is_counted && !is_answered;
                 remove_entry(t, e);
         }
 }
 
-/* One event covers a failover, unless some clients answer only after the first probes. */
+/* One event covers a failover, unless some clients answer only after the first probes. If no client answers, the
+ * event follows the last probe. */
 static void finish_pass(struct tracker *t)
 {
         for (uint32_t group = 0; group < GROUPS_MAX; group++) {
-                const struct tcp_report report = {.type = TCP_REPORT_RESETS,
-                                                  .group = group,
-                                                  .reset = t->group[group].reset,
-                                                  .unanswered = t->group[group].unanswered};
-                if (report.reset > 0 && !t->group[group].has_fresh &&
-                    send(TCP_CORE_FD, &report, sizeof(report), MSG_NOSIGNAL) != -1)
+                struct tcp_report report = {.type = TCP_REPORT_RESETS,
+                                            .group = group,
+                                            .reset = t->group[group].reset,
+                                            .unanswered = t->group[group].unanswered};
+                bool is_due = report.reset > 0 && !t->group[group].has_fresh;
+
+                if (report.reset == 0 && report.unanswered == 0 && !t->group[group].has_reported) {
+                        report.unanswered = t->group[group].abandoned;
+                        is_due = report.unanswered > 0;
+                }
+                if (is_due && send(TCP_CORE_FD, &report, sizeof(report), MSG_NOSIGNAL) != -1) {
                         t->group[group].reset = 0;
+                        t->group[group].has_reported = true;
+                }
         }
         t->is_in_pass = false;
         t->batch_due = instant_add(t->now, span_max(KERNEL_TIME, t->scan_time));

@@ -25,6 +25,8 @@ struct tracker {
                 uint32_t reset;      /* Resets that have not been reported yet. */
                 uint32_t unanswered; /* Clients that the current pass has found silent. */
                 bool has_fresh;      /* The current pass has found clients whose answer may be on its way. */
+                bool has_reported;   /* A report has been sent since the resets began. */
+                uint32_t abandoned;  /* Clients that have answered no probe since then. */
         } group[GROUPS_MAX];
 
         /* The latest scan. */

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from clouds import Site as CloudSite
-from lab import wait_for
+from lab import sleep, wait_for
 from lab.files import program
 from lab.haven import NAMES, haven_program
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
@@ -483,3 +483,18 @@ def test_an_earlier_release_gets_no_list_and_raises_no_problem(lab, cluster):
     s.fail_over(connections)
     wait_released(connections)
     assert "counter packets 0 " in s.c.machine("gamma").run("nft", "list", "ruleset").stdout
+
+
+@pytest.mark.simulated
+def test_event_reports_that_no_client_has_answered(lab, cluster):
+    """The rule imitates a firewall that checks acknowledgment numbers."""
+    s = Site(lab, cluster)
+    s.client.run("nft", "add table inet t; add chain inet t c { type filter hook input priority 0; }; "
+                 "add rule inet t c tcp flags & ack == ack tcp ackseq 0 drop")
+    client = s.client.start("client", "bash", "-ec", "for i in 1 2 3; do exec {fd}<>/dev/tcp/%s/%d; done; sleep 1d" % (ADDRESSES[0], PORT))
+    sleep(2)
+    assert client.alive()
+    s.c.power_cut("alpha")
+    sleep(60)
+    texts = [e["text"] for e in s.c["beta"].events() if e["code"] == "connections-reset"]
+    assert len(texts) == 1 and texts[0].startswith("reset 0 broken TCP connections; the clients of 3 have not answered")

@@ -97,7 +97,12 @@ static void log_resets(struct core *core, const struct tcp_report *r)
         size_t n = text_format(text, sizeof(text), "reset %u broken TCP connection%s", r->reset,
                                r->reset == 1 ? "" : "s");
 
-        if (r->unanswered)
+        if (r->reset == 0)
+                text_format(
+                        text + n, sizeof(text) - n,
+                        "; the clients of %u have not answered and may still wait, for example behind a firewall that checks sequence numbers",
+                        r->unanswered);
+        else if (r->unanswered)
                 text_format(text + n, sizeof(text) - n, "; the clients of %u more have not answered",
                             r->unanswered);
         core_log_event(core, "connections-reset", CODE_CONNECTIONS_RESET, core->config->group[r->group].name,
