@@ -383,7 +383,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 {
         struct echo_socket *endpoint = poll->data;
 
-        poll_restart_after_error(poll, status, UV_READABLE, on_socket);
+        poll_restart_after_error(poll, status, UV_READABLE | (endpoint->full ? UV_WRITABLE : 0), on_socket);
         if ((events & UV_WRITABLE) != 0 && endpoint->full) {
                 endpoint->full = false;
                 uv_poll_start(poll, UV_READABLE, on_socket);

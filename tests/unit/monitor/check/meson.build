@@ -21,6 +21,7 @@ test('monitor-kinds',
      args: [haven_checker, python3.full_path(), files('hostile.py')], depends: [haven_probes, haven_look_sql],
      timeout: 60)
 test('monitor-ping', executable('test-monitor-ping', 'test_ping.c', dependencies: [monitor, cmocka]))
+test('monitor-icmp-socket', executable('test-monitor-icmp-socket', 'test_icmp_socket.c', dependencies: [monitor, cmocka]))
 test('monitor-commands',
      executable('test-monitor-commands', 'test_commands.c', link_with: [monitor_stage, sandbox_lib], dependencies: [monitor, cmocka]),
      args: [haven_checker, executable('stubborn', 'stubborn.c')], depends: haven_look, timeout: 90)
