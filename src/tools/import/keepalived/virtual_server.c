@@ -510,6 +510,23 @@ static void convert_quorum_and_fallback(struct lvs_context *l, struct import_ite
         }
 }
 
+/* Only a check that reads a response can fail while its server accepts connections. */
+static void report_use_of_failed_servers(struct lvs_context *l, struct input_location at,
+                                         struct import_item *v)
+{
+        bool reads_response = false;
+
+        for (size_t i = 0; i < l->pool_count; i++)
+                for (const struct import_item *item = l->pool[i]->first; item; item = item->next)
+                        reads_response |= strcmp(item->keyword, "check") == 0 &&
+                                          text_has_word("http smtp dns", item->title);
+        if (reads_response && !import_find_item(v, "fallback"))
+                import_add_remark(
+                        l->importer->im, REMARK_CHANGED, at, v,
+                        "if all real servers fail, haven keeps using those that accept connections, whereas keepalived removes them; "
+                        "set 'strict = yes' in the pool's check if it selects a database role");
+}
+
 static void add_virtual_service(struct lvs_context *l, struct input_location at, const char *title,
                                 bool inhibit)
 {
@@ -534,6 +551,7 @@ static void add_virtual_service(struct lvs_context *l, struct input_location at,
         convert_scheduler_flags(l, v);
         convert_persistence(l, v);
         convert_quorum_and_fallback(l, v);
+        report_use_of_failed_servers(l, at, v);
         convert_notify_hooks(l, l->server, "quorum_up", "quorum_down", v);
         if (inhibit)
                 import_set_value(im, v, "failed", "quiesce");

@@ -286,3 +286,11 @@ def test_nb_get_retry_counts_only_in_an_http_check(pair, checker, fall):
 def test_a_notify_script_that_moves_the_address_may_take_long(run):
     text = (INSTANCE % "notify_master /bin/claim").replace("virtual_ipaddress { 192.0.2.100/24 }", "")
     assert "start-timeout = 1h" in run("keepalived", "a=one", one=text).stdout
+
+
+@pytest.mark.parametrize("more, check, reported", [("", "HTTP_GET { url { path / } }", True), ("", "SMTP_CHECK { }", True),
+                                                   ("", "TCP_CHECK { }", False),
+                                                   ("sorry_server 192.0.2.9 80", "HTTP_GET { url { path / } }", False)])
+def test_use_of_failed_servers_is_reported(run, more, check, reported):
+    done = run("keepalived", "a", a=(INSTANCE % "").replace(".N", ".1") + SERVER % (more, check))
+    assert "virtual 192.0.2.100:80" in done.stdout and ("strict = yes" in " ".join(done.stderr.split())) == reported
