@@ -33,7 +33,7 @@ the service. The other contains the *director*, with *forward = direct*, and the
 
 A node of an *everywhere* group is drained for two seconds before *haven standby* or a shutdown stops that group, if a real server has an
 address of its *node* section. That server then gets new connections only if too few others are left. This ends when the node's groups run
-again, or 30 s after it is back online.
+again and the checks have had time to fail, or 30 s after it is back online.
 
 In the table of the standby director, only the local node has a weight. A node counts as a real server if an address of one of its
 interfaces or *realserver* resources is listed as one.

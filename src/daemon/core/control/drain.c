@@ -127,6 +127,26 @@ static bool is_returning(const struct core *core, int node, instant now)
         return false;
 }
 
+/* Returns whether the checks may not have noticed yet that the node's servers were stopped. A started service need not
+ * listen yet. A node that is stopping its servers now is the worse choice, however. */
+static bool has_outdated_checks(const struct core *core, const struct director *d, int node, instant now)
+{
+        const struct director_plan *plan = director_get_plan(d);
+
+        if (instant_reached(now, core->return_end[node]))
+                return false;
+        for (int other = 0; other < (int)core->config->node_count; other++) {
+                enum node_state state = core_node_state(core, other, now);
+                if (state != NODE_ONLINE && state != NODE_OFFLINE)
+                        return false;
+        }
+        span online_for = span_sub(NODE_RETURN_TIME, span_between(now, core->return_end[node]));
+        for (size_t i = 0; i < plan->check_count; i++)
+                if (online_for.us < plan->check[i].check.interval.us * (plan->check[i].check.fall + 1))
+                        return true;
+        return false;
+}
+
 /* Returns whether the director has a real server on the node, and the node is stopping its services. An offline or
  * returning node keeps its mark, because the checks may not have noticed yet that its services have stopped. */
 static bool update_withdrawal(struct core *core, struct director *d, int node)
@@ -140,7 +160,8 @@ static bool update_withdrawal(struct core *core, struct director *d, int node)
 
         if (stops)
                 core->return_end[node] = instant_add(now, NODE_RETURN_TIME);
-        if (stops ? state == NODE_OFFLINE : is_returning(core, node, now))
+        if (stops ? state == NODE_OFFLINE
+                  : is_returning(core, node, now) || has_outdated_checks(core, d, node, now))
                 return false;
         for (size_t g = 0; stops && g < c->group_count; g++)
                 withdrawn |= c->group[g].everywhere && core_group_has_node(&c->group[g], node);
