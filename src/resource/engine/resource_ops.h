@@ -213,6 +213,7 @@ struct resource {
         bool probe;
         bool cut_off;    /* Clients cannot reach this virtual IP on this node. */
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
+        char ineligible_message[RESOURCE_MESSAGE_SIZE];
         /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
         bool less_preferred;
         /* The started resource does not stay up, although something other than haven restarts it. It is shown as
