@@ -9,12 +9,30 @@
 #define HOLD_DELAY_MIN span_s(1)
 #define HOLD_DELAY_MAX span_s(10)
 
-bool group_is_ineligible(const struct resource_group *g)
+static const struct resource *find_ineligible_resource(const struct resource_group *g)
 {
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->ineligible && !config_resource_is_independent(&g->resource[i]->config))
-                        return true;
-        return false;
+                        return g->resource[i];
+        return NULL;
+}
+
+bool group_is_ineligible(const struct resource_group *g)
+{
+        return find_ineligible_resource(g);
+}
+
+/* The node stays ineligible while another resource objects, and that objection becomes the explanation. */
+static void on_resource_eligible(struct resource_group *g, const struct resource *r, const char *message)
+{
+        const struct resource *other = find_ineligible_resource(g);
+
+        if (!other) {
+                group_send_report(g, ENGINE_ELIGIBLE, message);
+                return;
+        }
+        group_report_info(g, r->config.kind, message);
+        group_send_report(g, ENGINE_INELIGIBLE, other->ineligible_message);
 }
 
 bool group_is_less_preferred(const struct resource_group *g)
@@ -219,6 +237,8 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
 {
         struct resource_group *g = user;
 
+        if (event == RESOURCE_EV_INELIGIBLE)
+                text_copy(r->ineligible_message, sizeof(r->ineligible_message), message);
         /* Nothing would withdraw these conditions once a resource that a reload has removed is freed. */
         if ((event == RESOURCE_EV_INELIGIBLE || event == RESOURCE_EV_PREFERENCE_LOWERED) &&
             group_is_queued_for_stop(g, r) && resource_list_find(g->resource, g->count, r) == g->count)
@@ -260,12 +280,7 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
                 break;
         case RESOURCE_EV_STOP_FAILED: on_stop_failed(g, r, text); break;
         case RESOURCE_EV_INELIGIBLE: group_send_report(g, ENGINE_INELIGIBLE, message); break;
-        case RESOURCE_EV_ELIGIBLE:
-                if (group_is_ineligible(g))
-                        group_report_info(g, r->config.kind, message);
-                else
-                        group_send_report(g, ENGINE_ELIGIBLE, message);
-                break;
+        case RESOURCE_EV_ELIGIBLE: on_resource_eligible(g, r, message); break;
         case RESOURCE_EV_PREFERENCE_LOWERED: group_send_report(g, ENGINE_PREFERENCE_LOWERED, message); break;
         case RESOURCE_EV_PREFERENCE_RESTORED:
                 if (!group_is_less_preferred(g))
