@@ -1,5 +1,6 @@
 """The delays of a minute or more that the manual promises, and the problems that need them or have no other test."""
 import os
+import signal
 import sys
 
 import pytest
@@ -187,6 +188,23 @@ def test_node_is_fenced_at_most_three_times_in_ten_minutes(lab, cluster, switch)
         sleep(10)
     wait_problem(c, "fence-limit-reached")
     check_changes(lambda: not is_listed(c, "fence-limit-reached"), times[0] - 1, 600, 1 + 2 * PASS)
+
+
+def test_repeated_pauses_are_a_problem_for_24_hours(cluster):
+    """The third pause takes most of the day, which costs no processor time."""
+    c = start(cluster())
+    c.haven("stop", "web")
+    c.power_cut("alpha")
+    sleep(120)
+    ends = []
+    for duration in (5, 5, 86400 - 180):
+        stopped = c.machine("beta").processes()
+        c.machine("beta").kill(stopped, signal.SIGSTOP)
+        sleep(duration)
+        c.machine("beta").kill(stopped, signal.SIGCONT)
+        ends.append(now())
+        sleep(40)
+    check_changes(lambda: not problems(c["beta"].status(), "node-paused-repeatedly"), ends[0], 86400)
 
 
 def test_fence_plugin_for_tests_is_reported(cluster):
