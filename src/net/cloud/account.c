@@ -281,6 +281,18 @@ static void add_companions(struct cloud_account *c, struct cloud_request_message
         }
 }
 
+static void add_aliases_of_group(const struct cloud_account *c, struct cloud_request_message *m)
+{
+        const struct cloud_address *a = c->requester;
+
+        for (const struct cloud_address *o = c->first; o && m->companion_count < CLOUD_COMPANIONS_MAX;
+             o = o->next)
+                if (o != a && o->request.vip.type == PROVIDER_HETZNER_ALIAS && a->group && o->group &&
+                    strcmp(o->group, a->group) == 0 &&
+                    strcmp(o->request.vip.device, a->request.vip.device) == 0)
+                        m->companion[m->companion_count++] = o->request.vip.ip;
+}
+
 static void send_request(struct cloud_account *c, struct cloud_address *a, struct reconcile_step step)
 {
         const struct cloud_vip *s = &a->request.vip;
@@ -302,6 +314,8 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
         }
         struct cloud_request_message m = {.request = a->request, .ids = a->ids, .session = c->session};
         add_companions(c, &m);
+        if (step.operation == CLOUD_CHECK_ASSIGNABLE && s->type == PROVIDER_HETZNER_ALIAS)
+                add_aliases_of_group(c, &m);
         send_message(c, &m, sizeof(m));
 }
 

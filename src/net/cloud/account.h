@@ -17,6 +17,7 @@ struct cloud_account;
 struct cloud_address {
         struct cloud_request request;
         struct reconcile_state state;
+        const char *group;
         /* Returns the time until which this node may start an API call that assigns the address, normally the
          * end of its lease. */
         instant (*permitted_until)(void *user);

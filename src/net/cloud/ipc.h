@@ -132,7 +132,8 @@ struct cloud_session {
 
 struct cloud_request_message {
         struct cloud_request request;
-        /* For CLOUD_ASSIGN: other addresses of the same type and interface that are to be assigned too. */
+        /* For CLOUD_ASSIGN: other addresses of the same type and interface that are to be assigned too. For
+         * CLOUD_CHECK_ASSIGNABLE of an alias IP: those of its group, which need room too. */
         struct ip companion[CLOUD_COMPANIONS_MAX];
         uint32_t companion_count;
         struct cloud_id_cache ids;

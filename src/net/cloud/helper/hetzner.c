@@ -14,6 +14,7 @@
 
 #define PATH_SIZE        160
 #define ENTRIES_PER_PAGE 50
+#define ALIASES_MAX      5 /* For one server in one network. */
 #define PAGES_MAX        100
 /* How long haven waits for a background operation ("action") of the Hetzner API to finish. */
 #define ACTION_TIMEOUT span_s(60)
@@ -302,11 +303,37 @@ static json_t *get_own_server(struct cloud_job *j)
         return NULL;
 }
 
+/* Returns a bit for the alias IP if the job is to assign it, and otherwise 0. Bit 0 stands for the job's own
+ * address, and the higher bits for its companions. */
+static uint32_t alias_bit(const struct cloud_job *j, const json_t *alias)
+{
+        struct ip ip;
+
+        if (!json_is_string(alias) || ip_parse(json_string_value(alias), &ip) != 0)
+                return 0;
+        for (uint32_t i = 0; i < j->companion_count; i++)
+                if (ip_equal(&ip, &j->companion[i]))
+                        return 2U << i;
+        return ip_equal(&ip, &j->vip->ip);
+}
+
+static uint32_t wanted_aliases_of(const struct cloud_job *j, const json_t *server)
+{
+        uint32_t bits = 0;
+        json_t *alias;
+
+        for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
+                bits |= alias_bit(j, alias);
+        return bits;
+}
+
 /* Returns the server that has the alias IP, or this server if none has it; NULL after a failure. */
 static json_t *get_alias_server_or_self(struct cloud_job *j)
 {
         json_t *own = get_own_server(j), *other = NULL;
 
+        j->own_aliases = (unsigned)json_array_size(get_alias_ips(j, own));
+        j->missing_aliases = j->companion_count + 1 - (unsigned)__builtin_popcount(wanted_aliases_of(j, own));
         if (!own || server_has_alias_ip(j, own) ||
             (search_collection(j, "servers", server_has_alias_ip, &other) && !other))
                 return own;
@@ -346,34 +373,15 @@ static bool is_in_subnet(const struct cloud_job *j, const json_t *network)
  * address is in one of the subnets that the response lists. */
 static bool alias_check_assignable(struct cloud_job *j)
 {
+        if (j->missing_aliases > 0 && j->own_aliases + j->missing_aliases > ALIASES_MAX)
+                return cloud_job_fail(
+                        j, CLOUD_REFUSED,
+                        "this server has %u of at most %d alias IPs, and the group needs %u more; remove some from the server",
+                        j->own_aliases, ALIASES_MAX, j->missing_aliases);
         json_auto_t *json = call_api(j, "PUT", json_object(), "/networks/%s", j->cache->network);
         bool ok = is_in_subnet(j, json_object_get(json, "network"));
         return ok || cloud_job_fail(j, CLOUD_REFUSED, "%s is in no subnet of the private network of %s",
                                     j->ip, j->vip->device);
-}
-
-/* Returns a bit for the alias IP if the job is to assign it, and otherwise 0. Bit 0 stands for the job's own
- * address, and the higher bits for its companions. */
-static uint32_t alias_bit(const struct cloud_job *j, const json_t *alias)
-{
-        struct ip ip;
-
-        if (!json_is_string(alias) || ip_parse(json_string_value(alias), &ip) != 0)
-                return 0;
-        for (uint32_t i = 0; i < j->companion_count; i++)
-                if (ip_equal(&ip, &j->companion[i]))
-                        return 2U << i;
-        return ip_equal(&ip, &j->vip->ip);
-}
-
-static uint32_t wanted_aliases_of(const struct cloud_job *j, const json_t *server)
-{
-        uint32_t bits = 0;
-        json_t *alias;
-
-        for (size_t i = 0; (alias = json_array_get(get_alias_ips(j, server), i)); i++)
-                bits |= alias_bit(j, alias);
-        return bits;
 }
 
 static bool is_previous_holder(struct cloud_job *j, const json_t *server)

@@ -16,6 +16,8 @@ struct cloud_job {
         char ip[IP_TEXT_SIZE];
         const struct ip *companion; /* See struct cloud_request_message. */
         uint32_t companion_count;
+        /* Set by read(): the alias IPs that this server has, and those of the job that it lacks. */
+        unsigned own_aliases, missing_aliases;
         struct cloud_id_cache *cache;
         struct cloud_session *session;
         instant deadline;
