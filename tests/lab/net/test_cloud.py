@@ -340,10 +340,22 @@ def test_the_certificate_of_the_api_is_verified(lab, cluster):
     s.wait_served(s.c.owner())
 
 
+def test_a_standby_without_room_for_the_alias_ips_is_a_problem(lab, cluster):
+    cloud = HetznerAlias(lab)
+    others = ["10.77.0.%d" % number for number in range(50, 54)]
+    for address in others + ["10.77.0.112"]:
+        cloud.add_address(address)
+    s = Site(lab, cluster, cloud, OFTEN, body="address 10.77.0.112/32 { %s  %s }" % (cloud.settings(), OFTEN))
+    for address in others[1:]:
+        cloud.move("beta", address)
+    s.start()
+    check_refused(s, lambda: cloud.move("beta", others[0]), lambda: cloud.move("alpha", others[0]),
+                  "has 4 of at most 5 alias IPs, and the group needs 2 more")
+
+
 def test_several_alias_ips_share_a_helper_and_keep_the_aliases_of_others(lab, cluster):
     cloud = HetznerAlias(lab)
-    cloud.alias_limit = 6
-    more = ["10.77.0.%d" % number for number in range(112, 116)]
+    more = ["10.77.0.%d" % number for number in range(112, 115)]
     for address in more + ["10.77.0.50"]:
         cloud.add_address(address)
     groups = ["group g%d {\n    nodes = {alpha, beta}\n    address %s/32 { %s }\n}\n" % (i, address, cloud.settings())

@@ -409,6 +409,7 @@ int address_provider_reconfigure(struct address_provider *p, const struct config
                 .nodes = c->node_count};
 
         cloud_request_from_config(config, c->node[world->setup.self].name, &p->cloud.request);
+        p->cloud.group = p->r->group;
         int error = cloud_address_register(&p->cloud, &setup);
         if (error) {
                 p->cloud.request = before;
