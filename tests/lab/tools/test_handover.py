@@ -37,6 +37,8 @@ def test_a_witness_keeps_its_other_clusters(lab, servers):
     assert witness.sh("cat /etc/haven/*.key /etc/haven/witness.conf").stdout == before
 
     witness.sh("rm /etc/haven/lab.key")
+    witness.sh("""printf 'cluster own { }\\nnode witness { address = 10.77.0.9 }\\n' >/etc/haven/haven.conf
+        haven keygen && haven init && systemctl start havend && haven status""")
     for _ in range(2):
         invitation = Invitation(alpha, "--witness")
         witness.sh(invitation.line)
@@ -45,6 +47,7 @@ def test_a_witness_keeps_its_other_clusters(lab, servers):
         'cluster mail { key = /etc/haven/mail.key }\ncluster lab { key = "/etc/haven/lab.key" }\n'
     assert witness.sh("stat -c %a /etc/haven/lab.key; cat /etc/haven/lab.key").stdout == "600\n" + alpha.sh("cat " + KEY).stdout
     assert witness.sh("systemctl is-active haven-witness; systemctl is-enabled haven-witness").stdout == "active\nenabled\n"
+    assert "own" in witness.sh("haven status").stdout
 
 
 def test_check_names_the_units_that_are_in_the_way(servers):

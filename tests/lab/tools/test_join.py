@@ -67,6 +67,21 @@ def test_two_new_servers_become_a_pair(c):
     c.wait_group("web", "beta")
 
 
+def test_join_lists_the_database_among_the_services(c):
+    c.configure("alpha", c.text + "group db { nodes = {alpha, beta}  accept-split = yes  postgresql main { data = /srv/db } }\n")
+    assert re.search(r"do not enable them.*the server of postgresql main", joined(c)[1])
+
+
+def test_a_running_node_of_another_cluster_is_left_unchanged(c):
+    beta, own = c["beta"], "cluster own { }\nnode beta { address = 10.77.0.2 }\n"
+    beta.sh("mkdir /etc/haven && printf '%s' >%s && haven keygen && haven init && systemctl start havend" % (own, CONFIG))
+    key = read(beta, KEY)
+    invitation = Invitation(c["alpha"])
+    refused = beta.sh(invitation.line, check=False)
+    assert refused.returncode == 1 and "already a cluster node" in refused.stderr and invitation.end() == 1
+    assert (read(beta, CONFIG), read(beta, KEY)) == (own, key)
+
+
 def test_one_server_that_runs_becomes_a_pair(c):
     alpha, beta = c["alpha"], c["beta"]
     whole = c.text
@@ -120,8 +135,9 @@ def test_a_pair_that_runs_gets_a_third_node(servers):
     wait_for(lambda: any(e["subject"] == "gamma" and e.get("code") == "voter-added"
                          for n in c.running() for e in n.events()), 20, "gamma's vote")
     assert c.wait_well()["groups"][0]["epoch"] == held
+    invitation = Invitation(c["alpha"], "gamma")
     refused = late.sh(invitation.line, check=False)
-    assert refused.returncode == 1 and "already a cluster node" in refused.stderr
+    assert refused.returncode == 1 and "already online in the cluster" in refused.stderr
 
 
 def test_a_pair_with_an_arbiter_gets_a_third_node_while_it_is_stopped(servers):

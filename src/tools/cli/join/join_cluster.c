@@ -211,12 +211,18 @@ static void print_services_not_to_enable(const struct install_context *install)
         const struct config *c = install->config;
         const char *before = "services that only haven may start (do not enable them in systemd): ";
 
-        for (size_t g = 0; g < c->group_count; g++)
-                for (size_t r = 0; r < c->group[g].resource_count; r++)
-                        if (c->group[g].resource[r].kind == RESOURCE_SERVICE) {
-                                printf("%s%s", before, c->group[g].resource[r].name);
-                                before = ", ";
-                        }
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count;
+                     r++) {
+                        if (r->kind == RESOURCE_SERVICE)
+                                printf("%s%s", before, r->name);
+                        else if (resource_kind_is_database(r->kind))
+                                printf("%sthe server of %s %s", before, config_resource_type_name(r->kind),
+                                       r->name);
+                        else
+                                continue;
+                        before = ", ";
+                }
         if (before[0] == ',')
                 putchar('\n');
 }
@@ -284,7 +290,18 @@ static enum cli_status start_witness(const struct join_bundle *b)
 
 /* --- installing either role --- */
 
-static enum cli_status install_bundle(const struct join_message *m, int fd)
+static bool install_node_files(struct install_context *install, bool is_node)
+{
+        if (is_node)
+                return set_install_error(
+                        install,
+                        "havend is running, so this machine is already a cluster node; stop havend before joining another cluster");
+        return install_config_files(install) && install_cluster_key(install) &&
+               move_old_cluster_state_to_backup(install) && check_installed_config(install);
+}
+
+/* Only the bundle shows the role. A node of one cluster can be the witness of another. */
+static enum cli_status install_bundle(const struct join_message *m, int fd, bool is_node)
 {
         struct join_bundle bundle;
         struct install_context install = {.bundle = &bundle};
@@ -292,10 +309,8 @@ static enum cli_status install_bundle(const struct join_message *m, int fd)
         if (join_bundle_decode(m->bytes, m->size, &bundle) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
-        bool good = bundle.witness_port ? install_witness_files(&install)
-                                        : install_config_files(&install) && install_cluster_key(&install) &&
-                                                  move_old_cluster_state_to_backup(&install) &&
-                                                  check_installed_config(&install);
+        bool good =
+                bundle.witness_port ? install_witness_files(&install) : install_node_files(&install, is_node);
         if (!good)
                 join_undo_install(&install.undo_log);
         join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, install.error);
@@ -319,7 +334,7 @@ static enum cli_status install_bundle(const struct join_message *m, int fd)
 
 /* --- the command --- */
 
-static enum cli_status fetch_and_install_bundle(const char *word, const char *hello)
+static enum cli_status fetch_and_install_bundle(const char *word, const char *hello, bool is_node)
 {
         char *argv[] = {"haven-join", "call", NULL};
         struct join_message m;
@@ -336,7 +351,7 @@ static enum cli_status fetch_and_install_bundle(const char *word, const char *he
         if (error) {
                 status = cli_fail("haven-join exited unexpectedly");
         } else {
-                status = m.type == JOIN_MSG_BUNDLE ? install_bundle(&m, fd)
+                status = m.type == JOIN_MSG_BUNDLE ? install_bundle(&m, fd, is_node)
                                                    : cli_fail("%s", text_sanitize((char *)m.bytes));
                 sodium_memzero(m.bytes, m.size);
                 free(m.bytes);
@@ -350,10 +365,6 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         char word[JOIN_TOKEN_SIZE], hello[HOST_NAME_MAX + 300];
         json_auto_t *runs = cli_request_quietly(a->socket, "status");
 
-        if (runs)
-                return cli_fail(
-                        "havend is running, so this machine is already a cluster node; stop havend before "
-                        "joining another cluster");
         if (geteuid() != 0)
                 return cli_fail("only root can join a cluster; try again with sudo");
         if (!format_connect_message(a->positional[0], hello, sizeof(hello)))
@@ -366,7 +377,7 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         if (!read_join_token(a, word))
                 return cli_fail(
                         "the token is mistyped; compare it with the command that 'haven invite' printed");
-        enum cli_status status = fetch_and_install_bundle(word, hello);
+        enum cli_status status = fetch_and_install_bundle(word, hello, runs != NULL);
         sodium_memzero(word, sizeof(word));
         return status;
 }
