@@ -54,7 +54,8 @@ minutes. The following are reported only when they have lasted 10 minutes:
 the node is offline, its readiness checks have no result, or the group or virtual service is down.
 
 *Flapping.* A second failure within 5 minutes is reported together with *flapping*. Further failures are reported only if they last a
-minute. The incident ends when the object has been up for twice the time between its failures, or for 5 minutes.
+minute. The incident ends when the object has been up for twice the time between its failures, or for 5 minutes. Failures that are too
+brief to be problems prolong the incident by at most an hour.
 
 # WATCHED SERVICES
 

@@ -209,6 +209,18 @@ def test_server_that_fails_ten_times_is_four_mails(lab, cluster, post, period):
         server + " is down", server + " is up again", "flapping: " + server + " is down", server + " is up again")]
 
 
+def test_flapping_lasts_while_the_failures_are_too_brief_to_be_confirmed(lab, cluster):
+    program, received = recorder(lab, "program")
+    site = Site(lab, cluster, program)
+    for duration in [10, 10] + 5 * [3.2]:
+        site.echoes[0].kill()
+        sleep(duration)
+        site.repair(0)
+        sleep(25 - duration)
+    assert [line.split()[0] for line in received()] == ["down", "up", "down", "flapping"]
+    wait_for(lambda: received()[4:] == ["up problem lb"], 2 * 25, received)
+
+
 @pytest.mark.parametrize("fault", ["cut", "silence"])
 def test_leader_without_uplink_is_one_mail(lab, cluster, post, fault):
     c = start(cluster(extra=mail_alert(post)))

@@ -18,9 +18,10 @@
 
 /* An incident is announced after this time even if the cluster has not settled. A group that is still starting
  * has become a confirmed problem by then. */
-#define SETTLE_MAX      span_s(30)
-#define FLAP_WINDOW     span_s(300) /* A second failure within this time is flapping. */
-#define LASTING_FAILURE span_s(60)  /* A flapping object that stays down this long is reported again. */
+#define SETTLE_MAX         span_s(30)
+#define FLAP_WINDOW        span_s(300)  /* A second failure within this time is flapping. */
+#define BRIEF_FAILURES_MAX span_s(3600) /* How long unconfirmed failures can prolong flapping. */
+#define LASTING_FAILURE    span_s(60)   /* A flapping object that stays down this long is reported again. */
 
 /* The incidents whose notifications are not `problem` and `resolved`, with the kinds of their events. */
 static const struct incident_type {
@@ -748,6 +749,12 @@ static void update_incident(struct monitoring *mon, const struct survey *s, stru
                 if (!i->announced)
                         i->state.transition_count = 0;
         }
+        /* A failure that is too brief to be confirmed still shows that the object is not stable. The limit is for a
+         * real server that stays down without being a problem, because it has another role. */
+        if (!i->failing && i->state.flapping &&
+            span_between(i->state.transition_at[0], now).us < BRIEF_FAILURES_MAX.us &&
+            (p || monitoring_is_real_server_down(mon->core, &i->problem)))
+                i->wait_until = instant_add(now, get_stable_time(&i->state));
         if (!i->failing && s->leads && i->wait_until.us && instant_reached(now, i->wait_until)) {
                 for (int k = 0; k < (int)mon->core->config->alert_count; k++)
                         notify_alert(mon, i, k);

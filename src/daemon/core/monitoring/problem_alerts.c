@@ -165,7 +165,8 @@ static void announce_problem(struct monitoring *mon, const struct problem *p, co
                 monitoring_notify_problem(mon, p, n);
 }
 
-int monitoring_count_real_servers(const struct core *core, const char *endpoint, bool drained_too)
+/* `states` has a bit for each value of enum server_state that counts. */
+static int count_real_servers(const struct core *core, const char *endpoint, unsigned states)
 {
         const struct director *d;
         struct ip ip;
@@ -181,11 +182,24 @@ int monitoring_count_real_servers(const struct core *core, const char *endpoint,
                                 for (size_t k = 0; k < plan->service[s].server_count; k++) {
                                         const struct real_server *r = &plan->service[s].server[k].real;
                                         count += ip_equal(&r->ip, &ip) && (port == 0 || port == r->port) &&
-                                                 (drained_too || farm_server_state(director_get_farm(d), s,
-                                                                                   k) != SERVER_DRAINED);
+                                                 states & 1U << farm_server_state(director_get_farm(d), s, k);
                                 }
                 }
         return count;
+}
+
+int monitoring_count_real_servers(const struct core *core, const char *endpoint, bool drained_too)
+{
+        return count_real_servers(core, endpoint, drained_too ? ~0U : ~(1U << SERVER_DRAINED));
+}
+
+bool monitoring_is_real_server_down(const struct core *core, const struct problem *p)
+{
+        if (!text_starts_with(p->object, "real "))
+                return false;
+        const char *endpoint = p->object + strlen("real ");
+        return count_real_servers(core, endpoint, 1U << SERVER_DOWN) > 0 &&
+               count_real_servers(core, endpoint, ~(1U << SERVER_DOWN)) == 0;
 }
 
 bool monitoring_is_group_running(const struct core *core, int group)

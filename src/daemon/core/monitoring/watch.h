@@ -92,7 +92,7 @@ int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppre
 /* Removes an alert suppression (an acknowledgment, a silence or a disabled check) on all nodes. */
 void monitoring_remove_suppression(struct monitoring *mon, enum watch_suppression_type kind,
                                    const char *about);
-/* Records events for the changes in the list of problems. Called once a second. This function and the next seven
+/* Records events for the changes in the list of problems. Called once a second. This function and the next eight
  * are defined in problem_alerts.c. */
 void monitoring_announce_problems(struct monitoring *mon, enum alert_queue_role role);
 /* Returns the key of a record of this type about the problem. */
@@ -104,6 +104,8 @@ const char *monitoring_problem_subject(const struct problem *p);
 struct notification monitoring_describe_problem(const struct problem *p, unsigned type);
 /* Returns how many virtual services of this node's directors have the real server ADDRESS[:PORT]. */
 int monitoring_count_real_servers(const struct core *core, const char *endpoint, bool drained_too);
+/* Returns whether the object of the problem is a real server that is down in all its virtual services on this node. */
+bool monitoring_is_real_server_down(const struct core *core, const struct problem *p);
 bool monitoring_is_group_running(const struct core *core, int group);
 /* Returns whether the object of a problem that has cleared works again, and was not just stopped, drained or
  * removed. */
