@@ -32,6 +32,16 @@ WAITS = {
     "condition": "mutex = bytes(64); libc.pthread_mutex_lock(mutex); "
                  "assert libc.pthread_cond_timedwait(bytes(64), mutex, struct.pack('ll', int(time.time()) + 600, 0)) == errno.ETIMEDOUT",
 }
+REAPER = """import os
+for _ in range(1000):
+    os.dup(0)
+for _ in range(100):
+    if os.fork() == 0:
+        for directory in ("self/fd", "self/fdinfo", "thread-self/fd", "thread-self/fdinfo"):
+            os.listdir("/proc/" + directory)
+        os._exit(0)
+    os.wait()
+"""
 
 
 @pytest.mark.simulated
@@ -81,6 +91,14 @@ def test_stopped_process_wakes_when_it_continues(lab):
     assert process.alive()
     process.signal(signal.SIGCONT)
     assert process.wrapper.poll() == 0
+
+
+@pytest.mark.simulated
+def test_no_time_passes_while_the_kernel_reaps_a_child(lab):
+    """wait() shows the state S while it discards the child's entries in /proc. With many entries, it is preempted there."""
+    machine, began = lab.add_node("alpha"), now()
+    machine.run(sys.executable, "-Ic", REAPER)
+    assert now() == began
 
 
 @pytest.mark.simulated

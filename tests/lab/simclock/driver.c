@@ -23,7 +23,7 @@
 #include <unistd.h>
 
 #define EXPORT                 __attribute__((visibility("default")))
-#define THREADS_MAX            900 /* Each takes a descriptor. */
+#define THREADS_MAX            450 /* Each takes two descriptors. */
 #define ORIGIN_NS              (10000000 * NS_PER_S)
 #define SLICE_NS               (500 * NS_PER_MS) /* The real time after which simclock_run() returns. */
 #define NAP_MIN_NS             200000
@@ -34,7 +34,7 @@ enum outcome { OUTCOME_REACHED, OUTCOME_READY, OUTCOME_ALARM, OUTCOME_RUNNING, O
 
 static struct thread {
         pid_t process, id; /* On the host. */
-        int stat_fd;
+        int stat_fd, syscall_fd;
         uint64_t key;
 } threads[THREADS_MAX];
 static int thread_count;
@@ -118,6 +118,20 @@ static bool is_ours(pid_t id)
         return false;
 }
 
+/* Returns -1 if the thread has ended. */
+static int open_thread_file(pid_t process, pid_t id, const char *name)
+{
+        char path[64];
+
+        snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", process, id, name);
+        int fd = open(path, O_RDONLY | O_CLOEXEC);
+        if ((fd == -1 && errno != ENOENT && errno != ESRCH) || thread_count == THREADS_MAX) {
+                fprintf(stderr, "simulated clock: cannot watch %s beside %d threads\n", path, thread_count);
+                abort();
+        }
+        return fd;
+}
+
 static void add_thread(pid_t id)
 {
         struct stat namespace;
@@ -126,17 +140,13 @@ static void add_thread(pid_t id)
 
         if (!read_identity(id, &t))
                 return;
-        snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", t.process, id);
-        int fd = open(path, O_RDONLY | O_CLOEXEC);
-        if (fd == -1 && (errno == ENOENT || errno == ESRCH))
+        int stat_fd = open_thread_file(t.process, id, "stat");
+        if (stat_fd == -1)
                 return;
-        if (fd == -1 || thread_count == THREADS_MAX) {
-                fprintf(stderr, "simulated clock: cannot watch more than %d threads\n", thread_count);
-                abort();
-        }
+        int syscall_fd = open_thread_file(t.process, id, "syscall");
         snprintf(path, sizeof(path), "/proc/%d/ns/pid", id);
         uint64_t key = stat(path, &namespace) == 0 ? simclock_thread_key(namespace.st_ino, t.inner_id) : 0;
-        threads[thread_count++] = (struct thread){t.process, id, fd, key};
+        threads[thread_count++] = (struct thread){t.process, id, stat_fd, syscall_fd, key};
 }
 
 static void free_slots(uint64_t key)
@@ -153,6 +163,7 @@ static void remove_thread(struct thread *t)
 {
         free_slots(t->key);
         close(t->stat_fd);
+        close(t->syscall_fd);
         *t = threads[--thread_count];
         exit_count++;
 }
@@ -174,17 +185,40 @@ static bool add_new_threads(long newest)
         return found;
 }
 
+enum activity { ACTIVITY_ENDED, ACTIVITY_BUSY, ACTIVITY_ASLEEP };
+
+/* The kernel marks a thread as sleeping before it tests the condition of the wait, and can preempt the thread
+ * in between. Its file `stat` then shows the state S although it has work to do. A read of its file `syscall`
+ * waits until the thread has really left the run queue. That file is also cheaper, but does not distinguish a
+ * sleep from a wait for a disk or a lock. */
+static enum activity read_activity(const struct thread *t)
+{
+        char text[48] = "";
+
+        if (pread(t->syscall_fd, text, sizeof(text) - 1, 0) > 0) {
+                long number = atol(text);
+
+                if (strncmp(text, "running", 7) == 0)
+                        return ACTIVITY_BUSY;
+                if (number == SYS_epoll_pwait || number == SYS_ppoll || number == SYS_futex)
+                        return ACTIVITY_ASLEEP;
+        }
+        ssize_t n = pread(t->stat_fd, text, sizeof(text), 0);
+        const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : NULL;
+        if (!name_end)
+                return ACTIVITY_ENDED;
+        return name_end[2] == 'R' || name_end[2] == 'D' ? ACTIVITY_BUSY : ACTIVITY_ASLEEP;
+}
+
 /* A busy thread moves to the front, where the next pass begins. */
 static bool are_asleep(void)
 {
         for (int i = 0; i < thread_count;) {
-                char text[48];
-                ssize_t n = pread(threads[i].stat_fd, text, sizeof(text), 0);
-                const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : NULL;
+                enum activity activity = read_activity(&threads[i]);
 
-                if (!name_end) {
+                if (activity == ACTIVITY_ENDED) {
                         remove_thread(&threads[i]);
-                } else if (name_end[2] == 'R' || name_end[2] == 'D') {
+                } else if (activity == ACTIVITY_BUSY) {
                         struct thread busy = threads[i];
                         memmove(threads + 1, threads, (size_t)i * sizeof(*threads));
                         threads[0] = busy;
