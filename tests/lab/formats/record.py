@@ -12,11 +12,13 @@ import pytest
 
 import ciphers
 import clouds
+import local_formats
 import mirror_site
 import mysql_cluster
 import packaged_databases
 import recordings
 import scenes
+import shared_disks
 import tracing
 from invitations import Invitation
 from lab import wait_for
@@ -25,23 +27,17 @@ from lab.haven import NO_DEATH, group_text, haven_program, run
 from lab.probe import ECHO_PORT, start_echo
 from lab.tools import build, built
 from lab.upgrades import restart
+from local_formats import files
 from tracing import Trace, received, sent
 
 pytestmark = pytest.mark.memory
+attach = shared_disks.attach
 
 
 def save(name, comment, entries):
     entries = list(entries)
     assert entries, name
     recordings.save(os.environ["HAVEN_RECORD"], name, comment, entries)
-
-
-def files(directory, *patterns):
-    """Each pattern must match."""
-    for pattern in patterns:
-        paths = sorted(glob.glob(pattern, root_dir=directory))
-        assert paths, "%s is not among %s" % (pattern, os.listdir(directory))
-        yield from ((path, pathlib.Path(directory, path).read_bytes()) for path in paths)
 
 
 def first(messages, *parts):
@@ -391,3 +387,8 @@ def test_join(servers):
     (inviter, joiner), = tracing.connections(calls, b"haven join")
     save("join", "The connection on which beta joins alpha, with the token and beta's private key.",
          [("token", invitation.word.encode()), ("joiner-key", private_key(calls, joiner[16:48])), ("joiner", joiner), ("inviter", inviter)])
+
+
+@pytest.mark.parametrize("name", local_formats.SCENES)
+def test_local_formats(lab, cluster, attach, switch, name):
+    save(name, "The result of local_formats.observe().", local_formats.observe(name, lab, cluster, attach, switch))

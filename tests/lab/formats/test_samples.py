@@ -7,14 +7,20 @@ import socket
 import struct
 import sys
 
+import pytest
+
 import ciphers
+import local_formats
 import recordings
 import scenes
+import shared_disks
 from lab import now, wait_for
 from lab.alerts import HOOK
 from lab.haven import NO_DEATH
 from lab.tools import built
 from lab.watched import checks, wait_text
+
+attach = shared_disks.attach
 
 
 def test_cluster_resumes_from_its_state_directories(lab, cluster):
@@ -116,3 +122,10 @@ def test_inspection_of_a_standby(servers):
     assert {(finding["code"], finding["object"]) for finding in inspect()["findings"]} - before == {
         ("package-missing", "package plugin"), ("same-path-differs", "path /etc/app"), ("route-missing", "route default"),
         ("port-in-use", "service app")}
+
+
+@pytest.mark.parametrize("sample", ["4301bd2a/local-processes.txt", "4301bd2a/local-agents.txt", "4301bd2a/local-addresses.txt"])
+def test_local_formats_are_written_as_recorded(lab, cluster, attach, switch, sample):
+    present = local_formats.observe(pathlib.Path(sample).stem, lab, cluster, attach, switch)
+    for label, data in recordings.load(sample):
+        assert local_formats.mask(data) in [local_formats.mask(other) for name, other in present if name == label], label
