@@ -129,8 +129,9 @@ AWS
 OpenStack
 	The lines *OS_APPLICATION_CREDENTIAL_ID=*_ID_ and *OS_APPLICATION_CREDENTIAL_SECRET=*_SECRET_.
 
-The case of the names, a leading *export*, quotes and other lines are ignored. The file is read again every ten minutes, and whenever the
-provider has refused a request. To replace a credential, write the new one to the file on all nodes, and then revoke the old one.
+The case of the names, a leading *export*, quotes and other lines are ignored. The file is read again by the first readiness check after
+ten minutes, and whenever the provider has refused a request. To replace a credential, write the new one to the file on all nodes, and then
+revoke the old one.
 
 # PROVIDER SCRIPTS
 

@@ -107,9 +107,12 @@ static void inspect(struct data_context *d)
                 o->lag = 0;
 }
 
+/* With the file "refusing", the probes of a primary fail. */
 static bool probe(struct data_context *d, char error[static DATA_WARNING_SIZE])
 {
-        error[0] = '\0';
+        bool refuses = server.field[IS_PRIMARY] && access(DATA_FILE(d, "refusing"), F_OK) == 0;
+
+        text_copy(error, DATA_WARNING_SIZE, refuses ? "cannot start a session" : "");
         return request(d, "status", -1) != -ETIMEDOUT;
 }
 
