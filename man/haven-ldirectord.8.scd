@@ -83,7 +83,7 @@ node.
 The file is parsed as ldirectord parses it, including the quirks that existing files rely on. An empty line ends a section. Within a
 section, *#* starts a comment even inside quotes. *quiescent* defaults to *no*.
 
-_ldirectord-differences.md_ lists the differences from ldirectord. Those that affect your file cause a warning at startup.
+_import.md_ lists the differences from ldirectord. Those that affect your file cause a warning at startup.
 
 The following directives send notifications, run programs or control the daemon:
 

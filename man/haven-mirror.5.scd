@@ -401,7 +401,7 @@ its content is not replicated. A mismatch has one of these states:
 	backup. To accept the content as it is, copy the file on the primary and rename the copy to the original name.
 
 *unrecorded*
-	The checksums of btrfs prove that the file is intact, so the manifest is wrong (see _upgrading.md_). A primary replicates the file
+	The checksums of btrfs prove that the file is intact, so the manifest is wrong (see _upgrading-old.md_). A primary replicates the file
 	again. A replica probably has the correct version from its time as the primary, so the scrub leaves it. Copy that version to the
 	primary, or replace it with *haven mirror verify --repair*.
 

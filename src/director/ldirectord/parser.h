@@ -10,7 +10,7 @@
  *
  * The parser is more lenient than ldirectord in that it ignores trailing whitespace and carriage returns. It
  * is stricter in that it rejects an address that is part of a longer token ("my_host", "10.0.0.1::80"), where
- * ldirectord uses only part of the token. docs/ldirectord-differences.md lists all differences. */
+ * ldirectord uses only part of the token. docs/import.md lists all differences. */
 #pragma once
 
 #include "base/net/ip.h"

@@ -110,7 +110,7 @@ def test_last_of_three_nodes_serves_as_a_new_cluster(servers):
 def test_firewall_rules_are_loaded_at_boot(servers):
     c = servers()
     c.start()
-    c["beta"].sh(procedure("operations.md", "Firewall"))
+    c["beta"].sh(procedure("operations.md", "Restricting the ports"))
     c["beta"].sh("nft delete table inet haven")  # A lab machine keeps its rules through a reboot.
     c.shut_down("beta")
     c.power_on("beta")

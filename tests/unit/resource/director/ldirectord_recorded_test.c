@@ -1,6 +1,6 @@
 /* What Debian's ldirectord made of the files in tests/guest/ldirectord, against what the plan makes of them.
  * The servers there answer as tests/guest/ldirectord/world has set them up; here that is said of each check.
- * Named differences are in docs/ldirectord-differences.md. */
+ * Named differences are in docs/import.md. */
 #include "base/perl_regex.h"
 #include "director/ldirectord/parser.h"
 #include "director/server_farm.h"
@@ -17,7 +17,7 @@
 
 #include <cmocka.h>
 
-/* What differs, and is argued for in docs/ldirectord-differences.md: the file is taken or not as is said, or has
+/* What differs, and is argued for in docs/import.md: the file is taken or not as is said, or has
  * these lines. */
 static const struct {
         const char *file;
