@@ -318,8 +318,8 @@ The lag is the time since the replica had last applied all changes that the prim
 
 ## Switchover and manual operation
 
-The database's own tools work as usual, but use *haven stop*, *haven move* and *haven-database*(8) to stop, promote or restart a server.
-haven starts a server again that was stopped by other means, except in maintenance mode.
+The database's own tools work as usual, but use *systemctl*, *haven stop*, *haven move* and *haven-database*(8) to stop, promote or restart
+a server. haven starts a server again that was stopped by other means, except in maintenance mode.
 
 In a switchover, the primary serves clients until the replica needs at most 2 seconds to apply what it has received. A PostgreSQL primary
 also runs a checkpoint for up to 10 seconds. If the replica still lags after *start-timeout* or 60 seconds, whichever is shorter, *haven
@@ -351,16 +351,31 @@ A failover ends the blocking sessions at once, and a switchover after half a sec
 
 ## The server's unit
 
-The server runs in the systemd unit of its package: _postgresql@VERSION-NAME_ in Debian's layout, _postgresql_ or _postgresql-VERSION_ for
-data in _/var/lib/pgsql_, and _mariadb_, _mysql_ or _mysqld_ for the *datadir* of the default option file. haven's drop-in
-_/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop*, *Restart*, the stop signals and, for
-PostgreSQL, *KillMode*. Its commands run as the server's user. The unit's other settings apply, as do *MYSQLD_OPTS* and Debian's file
-_environment_. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
+The server runs in the systemd unit that has its data directory: _postgresql@VERSION-NAME_ in Debian's layout, a unit _postgresql\*_ with
+that *PGDATA*, and _mariadb_, _mysql_ or _mysqld_ for the *datadir* of the default option file. haven's drop-in
+_/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop*, *Restart*, *TimeoutStartSec*, the stop signals
+and, for PostgreSQL, *KillMode*. It adds haven's directory in _/var/lib/haven-data_ to *ReadWritePaths*, and starts the companion unit
+_haven-announces-UNIT_. Its commands run as the server's user. The unit's other settings apply, as do *MYSQLD_OPTS* and Debian's file
+_environment_. The unit may be enabled or disabled. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
 
-*systemctl stop* or *restart* demotes a primary first, and a replica takes over. That is no failure, and begins no incident. haven then
-starts the server again, a replica only after the package manager has exited. *systemctl start* starts the server only if haven would, and
-returns before the server accepts connections. In maintenance mode, a stopped server stays down until *systemctl start*, and a former
-primary is read-only: its group is *blocked* until maintenance ends. The unit may be enabled or disabled.
+*systemctl start*
+	Returns when the server accepts connections, and fails if the server cannot start, or if havend or the group is stopped. The command
+	waits for up to 15 minutes while haven needs a primary or a full copy first. At boot, units that require the database wait likewise.
+
+*systemctl restart*
+	A primary returns as the primary, and is never read-only in between. The group's other resources keep running, and its checks are
+	excused. If the start fails or exceeds *start-timeout*, a synchronous replica takes over. So does one if the server had to be killed.
+
+	If the server's configuration is invalid, haven cancels the restart, and the server keeps running. systemctl reports a canceled job,
+	and *systemctl status* shows the reason. Debian's _postgresql.service_ reports success whatever its instances do.
+
+*systemctl stop*
+	A primary switches over first. If no switchover has begun after 5 seconds, the primary stops in place, and the rest of its group keeps
+	running. The server stays stopped until *systemctl start*, or until the group or havend is stopped and started. If a package manager is
+	running at the time of the stop, haven starts the server 5 seconds after that program has exited.
+
+In maintenance mode, no replica takes over, and a stopped primary returns as the primary unless it was killed or its data has changed.
+*haven health* reports *data-server-failing* for a server that has been stopped for 15 seconds.
 
 A commit that waits for its replica fails when the unit stops, even if havend is dead or hung. Do not send SIGINT to PostgreSQL's backends,
 as *systemctl kill --signal=INT* does: like a cancel request, that signal ends the wait and reports success.
@@ -370,8 +385,8 @@ haven stops _mariadb.socket_, which would hold the server's port, and keeps it f
 To use the unit without haven, stop havend, delete the drop-in, and run *systemctl daemon-reload*. Nothing then keeps a MariaDB or MySQL
 replica from accepting writes.
 
-Without such a unit, or if the unit is masked, haven starts the server directly. Output that does not go to _/var/log_ is kept beside the
-replication state, in two files of up to 10 MB.
+Without such a unit, or if the unit is masked when havend starts, haven starts the server directly. Output that does not go to _/var/log_
+is kept beside the replication state, in two files of up to 10 MB.
 
 ## Removal of haven
 

@@ -67,8 +67,11 @@ struct data_engine {
         void (*inspect)(struct data_context *d);
         const struct data_role_phases
                 *phases; /* The steps toward the roles of primary and replica (role.h). */
-        /* Takes one step toward a clean shutdown. */
+        /* Takes one step toward a clean shutdown. With DATA_SUSPENDING, the server should not become read-only first. */
         enum data_step_result (*step_to_shutdown)(struct data_context *d);
+        /* Returns true if the stopped server was shut down cleanly as the primary, and still has that data. With
+         * DATA_SUSPENDED, start_as_primary() must then start it writable, and waiting for its replicas. May be NULL. */
+        bool (*can_resume)(struct data_context *d);
         /* Functions for the operations of `haven database` (operation.h); NULL if the engine supports
          * none. */
         const struct data_operations *operations;
@@ -117,7 +120,13 @@ struct data_job {
 };
 
 /* What the server's systemd unit is waiting for (database/unit/protocol.h). */
-enum data_unit_request { DATA_UNIT_IDLE, DATA_UNIT_ASK, DATA_UNIT_RUN, DATA_UNIT_STOP };
+enum data_unit_request { DATA_UNIT_IDLE, DATA_UNIT_ASK, DATA_UNIT_RUN, DATA_UNIT_READY, DATA_UNIT_STOP };
+
+/* Who has stopped the unit. haven does not start the server meanwhile. */
+enum data_hold { DATA_HOLD_NONE, DATA_HOLD_ADMINISTRATOR, DATA_HOLD_PACKAGE };
+
+/* The progress of a primary that stops and returns within its epoch (package/suspension.h). */
+enum data_suspension { DATA_NOT_SUSPENDED, DATA_SUSPENDING, DATA_SUSPENDED };
 
 /* The server process, if this haven-data process started it. The server keeps running when haven-data
  * exits. */
@@ -152,6 +161,8 @@ struct data_context {
         struct data_job side_job;
         struct data_server_process server;
         enum data_unit_request unit_request;
+        enum data_hold hold;
+        enum data_suspension suspension;
         /* The last copy of a primary's data that this process has begun (replace_data.h). */
         struct {
                 uint8_t source;
@@ -238,6 +249,15 @@ enum data_step_result data_fail_state_write(struct data_context *d, int error);
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text);
 /* Logs a one-time event and sends it to haven-core for the event log. */
 void data_log_event(struct data_context *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static inline bool data_server_is_running(const struct data_context *d)
+{
+        return d->inspection.pid != 0 || d->server.pid != 0;
+}
+/* Returns true while systemd is stopping the server, and after a stop that no start has followed. */
+static inline bool data_is_stopped_by_unit(const struct data_context *d)
+{
+        return d->unit_request == DATA_UNIT_STOP || d->hold != DATA_HOLD_NONE;
+}
 static inline bool data_is_asynchronous_replica(const struct data_context *d)
 {
         return d->desired.asynchronous >> d->settings.self & 1;

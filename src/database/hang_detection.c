@@ -142,7 +142,8 @@ static void reset_if_server_pid_changed(struct data_context *d, uint64_t now)
         detector.server = d->inspection.pid;
         detector.pidfd = detector.server <= 0 ? -1 : (int)syscall(SYS_pidfd_open, detector.server, 0);
         detector.probed = detector.counted = now;
-        detector.answers = detector.expected = 0;
+        if (!d->previous.suspended)
+                detector.answers = detector.expected = 0;
         detector.error[0] = '\0';
         d->unresponsive_ms = d->stalled_ms = 0;
 }
@@ -182,11 +183,11 @@ static void start_probe_if_due(struct data_context *d, uint64_t now)
 }
 
 /* Returns true if observed.answers, the set of responding replicas, is unreliable. Only the primary can
- * report whether a replica responds, so an unresponsive primary is no evidence that a replica has failed.
- * After the primary has recovered, the replicas get REPLICA_GRACE_MS to respond again. */
+ * report whether a replica responds, so an unresponsive or suspended primary is no evidence that a replica has
+ * failed. After the primary has recovered, the replicas get REPLICA_GRACE_MS to respond again. */
 static bool is_replica_liveness_unknown(const struct data_context *d, uint64_t now)
 {
-        if (d->inspection.unresponsive) {
+        if (d->inspection.unresponsive || d->observed.suspended) {
                 detector.expected = detector.answers;
                 detector.recovered = now + REPLICA_GRACE_MS;
                 return true;
@@ -198,7 +199,7 @@ static bool is_replica_liveness_unknown(const struct data_context *d, uint64_t n
 
 static bool is_being_stopped(const struct data_context *d)
 {
-        return d->desired.goal == DATA_GOAL_DOWN ||
+        return d->desired.goal == DATA_GOAL_DOWN || d->suspension == DATA_SUSPENDING ||
                (d->observed.role == DATA_ROLE_PRIMARY && d->desired.goal != DATA_GOAL_PRIMARY);
 }
 

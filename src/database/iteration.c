@@ -12,6 +12,7 @@
 #include "database/hang_detection.h"
 #include "database/operation.h"
 #include "database/package/mounts.h"
+#include "database/package/suspension.h"
 #include "database/package/upgrade.h"
 #include "database/process.h"
 #include "database/role.h"
@@ -214,13 +215,15 @@ static void update_primary_epoch(struct data_context *d)
         static struct epoch requested; /* The last epoch that a stop of the unit has ended. */
         bool entered = !epoch_is_none(d->persistent.led) && !d->persistent.left;
 
-        if (d->observed.role == DATA_ROLE_PRIMARY) {
+        if (entered)
+                requested = d->observed.suspended || data_is_stopped_by_unit(d) ? d->persistent.led
+                                                                                : (struct epoch){0};
+        if (d->observed.role == DATA_ROLE_PRIMARY || d->observed.suspended) {
                 d->promoting = false;
                 if (entered)
                         d->observed.epoch = d->persistent.led;
         } else if (entered && !d->promoting) {
                 data_end_primary_epoch(d);
-                requested = d->unit_request == DATA_UNIT_STOP ? d->persistent.led : requested;
         }
         if (d->persistent.left)
                 d->observed.left = d->persistent.led;
@@ -422,6 +425,9 @@ static enum data_step_result step_toward_goal(struct data_context *d)
 
         if (!d->has_desired)
                 return DATA_STEP_DONE;
+        enum data_step_result step = data_suspension_step(d);
+        if (step != DATA_STEP_NEXT)
+                return step;
         if (w->alone && w->goal != DATA_GOAL_DOWN && d->observed.role == DATA_ROLE_DOWN &&
             d->unit_request == DATA_UNIT_IDLE) {
                 data_set_status(
@@ -539,6 +545,7 @@ static void inspect_server(struct data_context *d)
         d->engine->inspect(d);
         if (must_abandon_promotion(d, &before))
                 d->promoting = false;
+        data_suspension_inspect(d);
         data_hang_detect(d);
         data_catch_up_check_replica(d);
         end_client_sessions_if_requested(d);
@@ -569,7 +576,8 @@ uint32_t data_run_iteration(struct data_context *d)
         warn_if_state_is_unwritable(d);
         /* If the role has changed or the replica has caught up, report that now. Other nodes are waiting for
          * it, and the following step may block. */
-        if (d->observed.role != seen || !epoch_equal(d->observed.caught_up, d->previous.caught_up))
+        if (d->observed.role != seen || d->observed.suspended != d->previous.suspended ||
+            !epoch_equal(d->observed.caught_up, d->previous.caught_up))
                 send_observed_state(d);
         seen = d->observed.role;
         enum data_step_result step = data_operation_step(d, step_toward_goal);

@@ -244,15 +244,10 @@ static int open_signalfd(void)
         return signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC);
 }
 
-/* A stop of the unit takes precedence over haven-core's goal. A primary is thus demoted first, as in a switchover. */
 static uint32_t run_iteration(void)
 {
-        enum data_goal goal = context.desired.goal;
-
-        if (context.unit_request == DATA_UNIT_STOP)
-                context.desired.goal = DATA_GOAL_DOWN;
         uint32_t pause = data_run_iteration(&context);
-        context.desired.goal = goal;
+
         data_unit_respond(&context);
         if (context.observed.role == DATA_ROLE_PRIMARY || context.observed.role == DATA_ROLE_REPLICA)
                 (void)data_server_limit_log(&context);

@@ -11,7 +11,7 @@ data_configure = declare_dependency(link_with: data_configure_lib, dependencies:
 helpers += {'haven-data': {
   'sources': files('catch_up.c', 'disk_space.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c', 'operation.c',
                    'process.c', 'replace_data.c', 'replay_pause.c', 'role.c', 'trial.c', 'package/mounts.c', 'package/unit.c',
-                   'package/upgrade.c'),
+                   'package/suspension.c', 'package/upgrade.c'),
   'dependencies': [child_blocking, data_ipc, cc.find_library('dl', required: false)],
   'link_whole': [helper_lib, data_ipc_lib],
   'export_dynamic': true,

@@ -116,6 +116,8 @@ static const char *find_refusal_reason(const struct data_context *d,
                                : "the group is not stopped; run 'haven stop GROUP' before you restore the data";
         if (w->goal == DATA_GOAL_DOWN)
                 return "the group is stopped; start it with 'haven start GROUP' first";
+        if (data_is_stopped_by_unit(d))
+                return "the server's unit is stopped; start it with systemctl first";
         if (operation != DATA_OP_CHECK_RESTART &&
             (w->goal == DATA_GOAL_PRIMARY || d->observed.role == DATA_ROLE_PRIMARY))
                 return "this node is the primary; choose a replica, or move the group to another node first";
@@ -271,6 +273,8 @@ static const char *find_cancel_reason(const struct data_context *d)
                 return d->desired.goal == DATA_GOAL_PRIMARY
                                ? "the operation was canceled, because this node was chosen as the primary"
                                : "the operation was canceled, because the group was stopped";
+        if (data_is_stopped_by_unit(d))
+                return "the operation was canceled, because the server's unit was stopped";
         if (!current_op.acted && primary_has_changed(d))
                 return "the operation was canceled, because the primary failed or changed";
         return NULL;
@@ -302,19 +306,27 @@ static bool has_pending_core_message(const struct data_context *d)
         return poll(&(struct pollfd){.fd = d->ipc_fd, .events = POLLIN}, 1, 0) > 0;
 }
 
-static bool check_restart_or_postpone_upgrade(struct data_context *d)
+bool data_operation_check_restart(struct data_context *d, char why[static DATA_TEXT_SIZE])
 {
         char status[DATA_TEXT_SIZE];
         bool unused;
 
         memcpy(status, d->observed.text, sizeof(status));
         bool possible = d->engine->operations->check_restart(d, &unused);
-        if (!possible) {
-                data_upgrade_postpone(d->observed.text);
-                d->observed.upgrade = DATA_UPGRADE_NONE;
-        }
+        memcpy(why, d->observed.text, DATA_TEXT_SIZE);
         memcpy(d->observed.text, status, sizeof(status));
         return possible;
+}
+
+static bool check_restart_or_postpone_upgrade(struct data_context *d)
+{
+        char why[DATA_TEXT_SIZE];
+
+        if (data_operation_check_restart(d, why))
+                return true;
+        data_upgrade_postpone(why);
+        d->observed.upgrade = DATA_UPGRADE_NONE;
+        return false;
 }
 
 /* Returns true if it is this server's turn to restart for an upgrade, and otherwise holds DATA_UPGRADE_DUE back. The

@@ -56,6 +56,8 @@ struct data_operations {
 
 /* Stores a request for a `haven database` operation, to be handled in the next loop iteration. */
 void data_operation_enqueue(const struct data_operation_request *call);
+/* Returns false, with the reason, if the server would not start again after a stop. Keeps the status text. */
+bool data_operation_check_restart(struct data_context *d, char why[static DATA_TEXT_SIZE]);
 /* Takes one step of the running `haven database` operation, or else calls `usual_step`. Called in each loop
  * iteration, after the server has been inspected. */
 enum data_step_result data_operation_step(struct data_context *d,

@@ -334,6 +334,8 @@ static void map_desired_state(const struct codec *c, struct data_desired_state *
         JSON_MAP_BOOL(c->map, "stale", want->stale);
         JSON_MAP_BOOL(c->map, "superseded", want->superseded);
         map_nodes(c, "source", &want->source, UNKNOWN_IS_IGNORED);
+        if (json_map_optional(c->map, want->moving))
+                JSON_MAP_BOOL(c->map, "moving", want->moving);
         if (!text_is_sanitized(want->document))
                 reject(c, "document", "contains control characters or invalid UTF-8");
         if (want->goal == DATA_GOAL_PRIMARY && epoch_is_none(want->epoch))
@@ -411,6 +413,10 @@ static void map_observed_state(const struct codec *c, struct data_observed_state
         JSON_MAP_BOOL(c->map, "settled", is->settled);
         if (json_map_optional(c->map, is->left_on_request))
                 JSON_MAP_BOOL(c->map, "left_on_request", is->left_on_request);
+        if (json_map_optional(c->map, is->suspended))
+                JSON_MAP_BOOL(c->map, "suspended", is->suspended);
+        if (json_map_optional(c->map, is->out_of_service))
+                JSON_MAP_BOOL(c->map, "out_of_service", is->out_of_service);
         if (!c->map.reading)
                 return;
         is->complete &= is->waits;

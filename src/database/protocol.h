@@ -21,7 +21,7 @@
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
  *                "choice": "5.64"|null, "stale": false, "source": ["gamma"], "evict": false,
- *                "manual_restart": false, "superseded": false}
+ *                "manual_restart": false, "superseded": false, "moving": false}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
@@ -29,7 +29,8 @@
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
  *                "awaits_slots": false, "probe_error": "", "long_write": false, "upgrade": 0,
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
- *                            "behind_seconds": 0}], "left_on_request": false}
+ *                            "behind_seconds": 0}], "left_on_request": false, "suspended": false,
+ *                "out_of_service": false}
  *   haven-data  {"event": "..."}
  *
  * In this protocol, "lead" and "leader" refer to the database primary, and "follow" and "follower" to a
@@ -163,6 +164,7 @@ struct data_desired_state {
         /* The group's services have been stopping for some time. They may be waiting for database sessions whose
          * clients must reconnect anyway, as a connection pooler does, so haven-data ends the sessions once. */
         bool evict;
+        bool moving;         /* The cluster is taking the group away from this primary. */
         bool manual_restart; /* A server whose program was replaced keeps running (upgrade.h). */
         uint64_t order;      /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
@@ -260,6 +262,8 @@ struct data_observed_state {
          * never promoted in that epoch again. */
         struct epoch left;
         bool left_on_request; /* That epoch ended because systemd was asked to stop or restart the server. */
+        bool suspended; /* The primary of `epoch` is stopping, stopped or starting (package/suspension.h). */
+        bool out_of_service; /* The server's unit was stopped, or a suspended primary has not returned. */
         enum data_replica_state data;
         bool full;    /* The disk is nearly full, so another node should be preferred. */
         uint32_t lag; /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */

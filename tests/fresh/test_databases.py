@@ -1,5 +1,6 @@
 """Debian's database packages on unmodified machines, with default settings and under write load. An administrator who forgets that
 haven is there loses no acknowledged row, and needs no haven command."""
+import collections
 import json
 
 import pytest
@@ -22,13 +23,19 @@ group shop-db {
 }
 """
 HARMLESS = ["status", "start", "enable", "reenable", "disable", "reset-failed"]
-INTERRUPTING = ["restart", "try-restart", "stop", "disable --now"]
+COMMANDS = [*("systemctl %s {unit}" % verb for verb in ("start", "reload", "restart", "try-restart", "reload-or-restart", "stop")),
+            *("service {umbrella} " + verb for verb in ("status", "start", "reload", "force-reload", "restart", "stop")),
+            "NEEDRESTART_MODE=a apt-get install -y --reinstall {package}"]
+EXTRA_GAP_MAX = 1.0
+Outcome = collections.namedtuple("Outcome", "status gap runs")
 
 
 class PostgreSQL:
     name, packages, program, client = "postgresql", "postgresql", "postgres", {}
     umbrella, user, earlier_signal = "postgresql", "postgres", "SIGINT"
-    harmless, interrupting = ["reload", "reload-or-restart"], []
+    harmless = ["reload", "reload-or-restart"]
+    invalid = "echo no_such_option = 1 >$(echo /etc/postgresql/*/main/conf.d)/invalid.conf"
+    slow = "pg_conftool set archive_mode on; pg_conftool set archive_command 'sleep 2'"
     configure = """pg_conftool set listen_addresses '*'
         echo host all all 192.168.0.0/24 trust >>$(echo /etc/postgresql/*/main/pg_hba.conf)"""
     query = 'cd /; runuser -u postgres -- psql -XAtqc "%s"'
@@ -44,7 +51,10 @@ class MariaDB:
     name, packages, program, client = "mariadb", "mariadb-server mariadb-backup", "mariadbd", {"user": "app"}
     umbrella = unit = "mariadb"
     user, earlier_signal = "mysql", "SIGTERM"
-    harmless, interrupting = [], ["reload-or-restart"]  # The unit has no reload.
+    harmless = []  # The unit has no reload.
+    invalid = "printf '[mysqld]\\nno_such_option = 1\\n' >/etc/mysql/conf.d/invalid.cnf"
+    slow = """mkdir -p /etc/systemd/system/mariadb.service.d
+        printf '[Service]\\nExecStopPost=/bin/sleep 2\\n' >/etc/systemd/system/mariadb.service.d/slow.conf; systemctl daemon-reload"""
     configure = "true"
     query = 'mariadb -Ne "%s"'
     use, table = "create database haven_rows; create user app@'%'; grant all on haven_rows.* to app@'%'", "haven_rows.haven_rows"
@@ -157,7 +167,63 @@ def site(request, debian):
     return Site(debian, request.param)
 
 
-def test_each_systemctl_verb_on_each_node(site):
+def add_single_server(site, debian):
+    """Returns a server without haven, and its client."""
+    engine, single = site.engine, debian.add("single", 3, available=AVAILABLE, haven=[])
+    single.sh("apt-get install -y %s\n%s" % (engine.packages, engine.configure), timeout=900)
+    single.sh("sed -i /^bind-address/d /etc/mysql/mariadb.conf.d/*.cnf || true; systemctl restart " + engine.unit)
+    single.sh(engine.query % engine.use)
+    return single, databases.Writer(site.writer.machine, engine.name, "192.168.0.3", interval=0.02, clients=2, **engine.client)
+
+
+def observe(site, node, writer, command, is_invalid):
+    """Runs the command, and then brings the server back as an administrator would."""
+    engine = site.engine
+    node.sh("systemctl reset-failed; " + (engine.invalid if is_invalid else "true"))
+    writer.wait_commit(timeout=120)
+    began = now()
+    status = node.sh(command, check=False, timeout=900).returncode
+    # A stop of postgresql.service does not wait for the instances.
+    wait_for(lambda: not node.sh("systemctl show -P Job " + engine.unit).stdout.strip(), 120, site.story, 0.1)
+    runs = site.server(node) is not None
+    node.sh("rm -f /etc/postgresql/*/main/conf.d/invalid.conf /etc/mysql/conf.d/invalid.cnf\n"
+            "systemctl start %s %s\n%s" % (engine.unit, engine.umbrella, engine.query % "select 1"), timeout=300)
+    writer.wait_commit(timeout=120)
+    if node in site.nodes:
+        site.wait_redundant()
+    return Outcome(status, round(writer.longest(began), 2), runs)
+
+
+def test_commands_behave_as_on_one_server(site, debian):
+    engine, files, faults = site.engine, site.data_files(), []
+    single, single_writer = add_single_server(site, debian)
+    for configuration in "valid", "invalid", "slow":
+        for node in single, *site.in_turn():
+            node.sh("systemctl enable " + engine.umbrella)  # as on the single server
+            if configuration == "slow":
+                node.sh("%s; systemctl restart %s" % (engine.slow, engine.unit), timeout=300)
+        site.wait_redundant()
+        for command in COMMANDS:
+            command = command.format(unit=engine.unit, umbrella=engine.umbrella, package=engine.upgraded[0])
+            alone = observe(site, single, single_writer, command, configuration == "invalid")
+            for role in 0, 1:
+                for _ in range(3):  # A busy computer can lengthen any one gap.
+                    node = list(site.in_turn())[role]
+                    seen = observe(site, node, site.writer, command, configuration == "invalid")
+                    row = "%s, %s, %s: %s; without haven: %s" % (configuration, command, ("replica", "primary")[role], seen, alone)
+                    print(row, flush=True)
+                    may_refuse = configuration == "invalid" and not command.endswith(("stop", "stop " + engine.unit))
+                    if seen.status != alone.status or (seen.runs != alone.runs and not (seen.runs and may_refuse)):
+                        faults.append(row)
+                    if seen.gap <= alone.gap + EXTRA_GAP_MAX:
+                        break
+                else:
+                    faults.append(row)
+    site.assert_routine(files)
+    assert not faults, "\n".join(faults)
+
+
+def test_other_systemctl_verbs_on_each_node(site):
     engine, files = site.engine, site.data_files()
     units = sorted({engine.unit, engine.umbrella})
     for node in site.nodes:
@@ -166,17 +232,13 @@ def test_each_systemctl_verb_on_each_node(site):
             node.sh("\n".join("systemctl %s %s" % (verb, unit) for verb in HARMLESS + engine.harmless))
         node.sh("systemctl daemon-reload; systemctl daemon-reexec")
         assert site.server(node) == old
-    commands = ["systemctl %s %s" % (verb, engine.umbrella) for verb in INTERRUPTING + engine.interrupting]
-    for command in [*commands, *("systemctl restart " + unit for unit in units if unit != engine.umbrella)]:
+    for stop, start in ("disable", "enable"), ("mask", "unmask"):
         for node in site.in_turn():
-            site.type(node, command)
+            node.sh("systemctl %s --now %s" % (stop, engine.unit))
+            site.writer.wait_commit(timeout=120)
+            assert not site.server(node)
+            site.type(node, "systemctl {0} {1}; systemctl start {1}".format(start, engine.unit))
     site.assert_routine(files)
-
-    # A masked unit has no ExecStop=. haven then sees only a server that a signal has ended, as after a kill.
-    for node in site.in_turn():
-        node.sh("systemctl mask --now " + engine.unit)
-        site.writer.wait_commit(timeout=120)
-        site.type(node, "systemctl unmask " + engine.unit)
     for node in site.in_turn():
         site.type(node, "systemctl kill " + engine.unit)
     databases.check([site.writer])

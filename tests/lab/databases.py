@@ -180,8 +180,9 @@ class Client:
             connection = self.engine.connect()
             while self.write(connection, me):
                 time.sleep(self.interval)
-        except self.engine.errors:
-            pass
+        except self.engine.errors as error:
+            if "read-only" in str(error):
+                self.journal.line("read-only")
         finally:
             if connection is not None:
                 try:
@@ -374,6 +375,10 @@ class Writer:
             self.read += len(new[0]) + len(new[1])
             self.seen += read_lines(new[0].decode().splitlines())
         return self.seen
+
+    def has_met_read_only_server(self):
+        with open(self.path, encoding="utf-8") as f:
+            return "read-only" in f.read()
 
     def wait_commit(self, after=None, timeout=30, what="a row"):
         """Waits until a row is acknowledged that was sent after this instant (None: now); returns it."""

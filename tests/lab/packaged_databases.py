@@ -92,16 +92,19 @@ PACKAGES = {
 class Site:
     """A running cluster with default settings, under write load. With `running`, haven finds alpha's unit active."""
 
-    def __init__(self, lab, servers, engine, running=False, **more):
+    def __init__(self, lab, servers, engine, running=False, body="", **more):
         lacking = databases_haven.missing(engine) or (engine == "mariadb" and not MARIADB_PACKAGE and "tests/mariadb-plugins has not run")
         if lacking:
             pytest.skip(lacking)
         install, self.unit, resource = PACKAGES[engine]
         self.engine, self.drop_in = engine, "/etc/systemd/system/%s.d/zz-haven.conf" % self.unit
+        client = "psql -U postgres -c" if engine == "postgresql" else "mariadb -h %s -u app haven_rows -e" % lab.floating()
+        self.write_once = client + " 'create table written (n int); drop table written'"
         os.chmod(lab.directory, 0o755)
         witness = Witness(lab)
         self.c = c = servers(
-            arbiter=witness.arbiter(), groups=[group_text(GROUP, ["alpha", "beta"], lab.floating(), failback="manual", first=resource)],
+            arbiter=witness.arbiter(),
+            groups=[group_text(GROUP, ["alpha", "beta"], lab.floating(), body, failback="manual", first=resource)],
             units={"journald": BOOT % ("notify", "/lib/systemd/systemd-journald"),
                    "tmpfiles": BOOT % ("oneshot", "/usr/bin/systemd-tmpfiles --create /etc/package.tmpfiles")}, **more)
         for name, server in c.server.items():
@@ -121,6 +124,13 @@ class Site:
 
     def sh(self, name, text, **more):
         return self.c[name].sh("exec 2>&1\n" + text.replace("UNIT", self.unit), **more).stdout.strip()
+
+    def configure(self, name, settings):
+        """Replaces the settings of the last call."""
+        if self.engine == "postgresql":
+            self.c.server[name].write("etc/postgresql/%s/main/conf.d/test.conf" % PG_VERSION, settings + "\n")
+        else:
+            self.c.server[name].write("etc/mysql/conf.d/test.cnf", "[mysqld]\n%s\n" % settings)
 
     def servers(self, name):
         """The main processes of the node's database servers, with the host's process IDs."""

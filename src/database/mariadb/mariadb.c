@@ -167,6 +167,7 @@ const struct data_engine data_engine = {
         .inspect = maria_inspect,
         .phases = &phases,
         .step_to_shutdown = maria_step_to_shutdown,
+        .can_resume = maria_can_resume,
         .probe = maria_probe_server,
         .kill_blocking_sessions = maria_kill_blocking_sessions,
         .end_client_sessions = maria_end_client_sessions,

@@ -23,8 +23,7 @@ struct mysqld_engine {
         /* Its positions have a single domain, whose sequence number is the number of transactions. */
         struct maria_engine base;
         bool super_read_only;
-        pid_t guarded_pid; /* The server process that is known to have loaded shutdown_guard.c. */
-        bool timed_out;    /* A statement of a role change has timed out, or has met a backup lock. */
+        bool timed_out; /* A statement of a role change has timed out, or has met a backup lock. */
 
         /* The transactions in the tables, and those together with the complete ones in the relay log. The sets keep
          * their last values while the server is down. */

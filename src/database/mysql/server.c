@@ -86,8 +86,8 @@ static void warn_if_unguarded(struct data_context *d)
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
 
-        if (y->guarded_pid == y->base.state.pid || has_preloaded_library(y->base.state.pid))
-                y->guarded_pid = y->base.state.pid;
+        if (y->base.guarded_pid == y->base.state.pid || has_preloaded_library(y->base.state.pid))
+                y->base.guarded_pid = y->base.state.pid;
         else
                 data_set_warning(
                         d, DATA_WARN_UNSAFE_SHUTDOWN,

@@ -260,6 +260,9 @@ struct maria_engine {
         bool use_semisync;
         /* The primary had been promoted before the last attempt to replicate from it. */
         bool primary_was_promoted;
+        bool awaits_primary; /* Replication has lost its connection, and the primary does not answer. */
+        pid_t guarded_pid;   /* The MySQL server that is known to disconnect its clients before a shutdown. */
+        pid_t signaled_pid;  /* The server that has been asked to shut down. */
         uint64_t change_master_at; /* Time of the last CHANGE MASTER. */
         struct {
                 char *local;    /* gtid_binlog_state at the last maria_inspect(). */
@@ -461,6 +464,8 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
 bool maria_has_start_failed(const struct data_context *d);
 /* Waits for a running server that does not respond. */
 enum data_step_result maria_wait_for_server(struct data_context *d);
+/* Returns true if the primary is being suspended, and can shut down without a demotion. */
+bool maria_is_suspension_guarded(struct data_context *d);
 enum data_step_result maria_stop_server(struct data_context *d); /* Takes one step toward a clean shutdown. */
 /* Kills the server with SIGKILL. Unlike a clean shutdown, this does not complete the commits that are waiting
  * for an acknowledgment; crash recovery decides later whether to keep them. */
@@ -588,6 +593,7 @@ enum data_step_result maria_demote_if_primary(struct data_context *d);
 enum data_step_result maria_resynchronize(struct data_context *d);
 enum data_step_result maria_start_as_replica(struct data_context *d);
 enum data_step_result maria_step_to_shutdown(struct data_context *d);
+bool maria_can_resume(struct data_context *d);
 /* Stops receiving changes, because there is no primary. */
 enum data_step_result maria_run_without_primary(struct data_context *d);
 /* The phases of a running primary (replication/semisync.c). */

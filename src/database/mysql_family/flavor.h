@@ -72,6 +72,8 @@ struct maria_flavor {
         void (*print_changes)(struct data_context *d, const struct maria_file_options *file);
 
         /* The server. A function that returns bool sets the status text or `sql_error` on failure. */
+        const char
+                *writable_option; /* What a server needs besides --read-only=0 to start writable, or NULL. */
         bool kill_completes_commit;     /* KILL reports success for a commit that lacks its acknowledgment. */
         bool shutdown_completes_commit; /* So does SIGTERM, which is then sent only if no commit can wait. */
         void (*build_command_line)(const struct data_context *d, struct maria_cmdline *o, bool keep_tail,

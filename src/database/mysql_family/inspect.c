@@ -409,7 +409,8 @@ static void inspect_data_directory(struct data_context *d)
 
         /* An operator might be replacing the directory. If it were created now, cp or mv would put the backup
          * inside it. */
-        if (d->desired.goal == DATA_GOAL_DOWN && access(d->settings.data, F_OK) == -1 && errno == ENOENT) {
+        if ((d->desired.goal == DATA_GOAL_DOWN || d->hold != DATA_HOLD_NONE) &&
+            access(d->settings.data, F_OK) == -1 && errno == ENOENT) {
                 d->observed.data = DATA_REPLICA_EMPTY;
                 return;
         }
@@ -485,7 +486,7 @@ void maria_inspect(struct data_context *d)
                         d->settings.data);
         } else {
                 maria_close(&m->sql);
-                m->prepared_pid = 0;
+                m->prepared_pid = m->signaled_pid = m->guarded_pid = 0;
                 inspect_stopped_server(d);
                 d->observed.position = gtid_set_sequence_sum(&m->on_disk_position);
         }

@@ -162,8 +162,15 @@ enum data_step_result maria_step_to_shutdown(struct data_context *d)
         /* Demote first, because a clean shutdown would complete the waiting commits as if they had been
          * acknowledged. */
         if (m->state.managed && (m->state.responsive || maria_flavor.shutdown_completes_commit) &&
-            d->observed.role == DATA_ROLE_PRIMARY)
+            d->observed.role == DATA_ROLE_PRIMARY && m->signaled_pid != m->state.pid &&
+            !maria_is_suspension_guarded(d))
                 return maria_demote(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
         data_set_status(d, "the server is shutting down");
         return maria_stop_server(d);
+}
+
+bool maria_can_resume(struct data_context *d)
+{
+        return !maria_get_engine(d)->unclean_shutdown && d->observed.data == DATA_REPLICA_VERIFIED &&
+               !maria_has_run_outside(&d->settings);
 }

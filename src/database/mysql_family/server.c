@@ -124,6 +124,18 @@ bool maria_has_start_failed(const struct data_context *d)
         return d->server.exited && m->transition_start != 0;
 }
 
+/* These options override the flavor's. The accounts still admit only the synchronous replica (replication rule K4). */
+static void add_options_of_primary(struct data_context *d, struct maria_cmdline *o)
+{
+        maria_cmdline_add(o, "--rpl-semi-sync-%s-enabled=%d", maria_flavor.source,
+                          d->desired.wait != 0 || d->desired.strict);
+        maria_cmdline_add(o, "--read-only=0");
+        if (maria_flavor.writable_option != NULL)
+                maria_cmdline_add(o, "%s", maria_flavor.writable_option);
+        if (maria_get_engine(d)->config.event_scheduler)
+                maria_cmdline_add(o, "--event-scheduler=ON");
+}
+
 enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -143,7 +155,8 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
                 return data_fail_step(d, "the server failed to start: %s", why);
         }
         /* Delay the next attempt, so that operators can read the error in the status. */
-        if (m->failed_starts > 1 && data_now_ms() < m->failed_at + START_RETRY_MS)
+        if (m->failed_starts > 1 && data_now_ms() < m->failed_at + START_RETRY_MS &&
+            d->unit_request == DATA_UNIT_IDLE)
                 return DATA_STEP_FAILED;
         enum data_step_result step = data_server_await_unit(d);
         if (step != DATA_STEP_NEXT)
@@ -152,6 +165,8 @@ enum data_step_result maria_start_server(struct data_context *d, bool keep_tail)
             !prepare_start(d, &filtered))
                 return DATA_STEP_FAILED;
         maria_flavor.build_command_line(d, &o, keep_tail || m->keep_unacked, filtered);
+        if (d->suspension == DATA_SUSPENDED)
+                add_options_of_primary(d, &o);
         if (m->account_missing && write_account_init_file(d, account) == 0)
                 maria_cmdline_add(&o, "--init-file=%s", account);
         m->account_missing = false;
@@ -249,29 +264,36 @@ void maria_kill_server(struct data_context *d)
         maria_close_lock_connection(m);
 }
 
+bool maria_is_suspension_guarded(struct data_context *d)
+{
+        const struct maria_engine *m = maria_get_engine(d);
+
+        return d->suspension == DATA_SUSPENDING && m->guarded_pid == m->state.pid;
+}
+
 /* SIGTERM is sent only after the server has finished starting. A server that gets the signal during startup
  * can hang forever, waiting for a thread that has already exited. */
 enum data_step_result maria_stop_server(struct data_context *d)
 {
-        static pid_t signaled_pid;
         struct maria_engine *m = maria_get_engine(d);
         uint64_t now = data_now_ms();
 
         if (m->state.pid <= 0)
                 return DATA_STEP_DONE;
-        if (signaled_pid != m->state.pid && !has_finished_starting(m)) {
+        if (m->signaled_pid != m->state.pid && !has_finished_starting(m)) {
                 m->transition_start = m->transition_start == 0 || is_starting(d) ? now : m->transition_start;
                 data_set_status(d, "waiting for the server to finish starting before shutting it down");
-        } else if (signaled_pid != m->state.pid && maria_flavor.shutdown_completes_commit &&
-                   m->state.managed && (!m->state.responsive || m->state.semisync_enabled)) {
+        } else if (m->signaled_pid != m->state.pid && maria_flavor.shutdown_completes_commit &&
+                   !maria_is_suspension_guarded(d) && m->state.managed &&
+                   (!m->state.responsive || m->state.semisync_enabled)) {
                 maria_kill_server(d);
                 return DATA_STEP_PENDING;
-        } else if (signaled_pid != m->state.pid) {
+        } else if (m->signaled_pid != m->state.pid) {
                 maria_close(&m->sql);
                 if (kill(m->state.pid, SIGTERM) == -1)
                         return data_fail_step(d, "cannot stop the server (process %d): %s", (int)m->state.pid,
                                               strerror(errno));
-                signaled_pid = m->state.pid;
+                m->signaled_pid = m->state.pid;
                 m->transition_start = now;
         }
         if (now > m->transition_start +
@@ -413,7 +435,8 @@ bool maria_unlock_writes(struct data_context *d)
 }
 
 /* read_only stops ordinary clients, and the global read lock also stops the many accounts that may bypass
- * read_only. Both have to wait for running statements, so long statements are killed first. */
+ * read_only. Both have to wait for running statements, so long statements are killed first. The clients of a primary
+ * that is being suspended only wait, and then lose their connections. */
 bool maria_block_writes(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -422,7 +445,8 @@ bool maria_block_writes(struct data_context *d)
                 return false;
         if (m->lock_conn == NULL || m->writes_paused) {
                 kill_long_statements(m);
-                if (!maria_execute(m, "set global read_only = 1") || !maria_lock_writes(d)) {
+                if ((d->suspension != DATA_SUSPENDING && !maria_execute(m, "set global read_only = 1")) ||
+                    !maria_lock_writes(d)) {
                         /* A session can hold a table lock between its statements, and MariaDB does not show which. */
                         for (int i = 0; i < LOCK_HOLDER_ATTEMPTS; i++, usleep(2000))
                                 (void)maria_end_client_sessions(d);
@@ -455,7 +479,12 @@ enum data_step_result maria_demote(struct data_context *d)
         if (m->transition_start == 0)
                 m->transition_start = data_now_ms();
         m->demoting_pid = m->state.pid;
-        if (maria_flavor.block_writes(d) && end_primary_duties(m)) {
+        bool blocked = maria_flavor.block_writes(d);
+        if (blocked && d->suspension == DATA_SUSPENDING && !maria_flavor.shutdown_completes_commit) {
+                maria_disconnect_clients(m);
+                return maria_stop_server(d);
+        }
+        if (blocked && end_primary_duties(m)) {
                 m->demoting_pid = 0;
                 m->transition_start = 0;
                 d->observed.answers = 0;

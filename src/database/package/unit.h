@@ -9,9 +9,11 @@ int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid)
 /* Reads the environment of the unit's last start. Must be called without root privileges. */
 void data_unit_load_environment(void);
 /* Takes control of the unit. Called after the engine has accepted the server. */
-void data_unit_adopt(const struct data_context *d);
+void data_unit_adopt(struct data_context *d);
 
-/* Sets d->unit_request, and returns true if the unit has sent a request. */
+const char *data_unit_name(void);
+
+/* Sets d->unit_request and d->hold, and returns true if the unit has sent a request. */
 bool data_unit_accept(struct data_context *d);
 /* Answers the request if possible. Called after each iteration. */
 void data_unit_respond(struct data_context *d);

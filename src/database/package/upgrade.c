@@ -29,7 +29,6 @@ static struct {
         char obstacle[DATA_WARNING_SIZE];
         uint64_t postponed_until;
 } upgrade;
-static uint64_t stopped_until;
 
 static void check_program(void)
 {
@@ -75,8 +74,6 @@ void data_upgrade_inspect(struct data_context *d)
         uint64_t now = data_now_ms();
         char text[DATA_WARNING_SIZE];
 
-        if ((d->unit_request == DATA_UNIT_STOP || now < stopped_until) && proc_is_package_manager_running())
-                stopped_until = now + REPLICA_QUIET_MS;
         if (upgrade.pid != d->inspection.pid)
                 upgrade = (typeof(upgrade)){.pid = d->inspection.pid};
         if (upgrade.pid > 0 && now >= upgrade.next_check) {
@@ -113,12 +110,4 @@ void data_upgrade_postpone(const char *why)
 {
         text_copy(upgrade.obstacle, sizeof(upgrade.obstacle), why);
         upgrade.postponed_until = data_now_ms() + POSTPONE_MS;
-}
-
-bool data_upgrade_delays_start(struct data_context *d)
-{
-        if (data_now_ms() >= stopped_until || d->desired.goal == DATA_GOAL_PRIMARY)
-                return false;
-        data_set_status(d, "the server is stopped until its package has been upgraded");
-        return true;
 }

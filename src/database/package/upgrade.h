@@ -9,5 +9,3 @@
 void data_upgrade_inspect(struct data_context *d);
 /* Records that the server cannot be restarted now, and why. */
 void data_upgrade_postpone(const char *why);
-/* Returns true, and sets the status text, while a replica waits for the package manager that has stopped its unit. */
-bool data_upgrade_delays_start(struct data_context *d);

@@ -42,6 +42,23 @@ static void load_engine_state(struct data_context *d)
         pg->replacing = pg->needs_clone = replacing != 0;
 }
 
+/* Returns true if the paths suggest one of Debian's clusters, whose unit runs another data directory. */
+static bool is_other_debian_cluster(const struct data_settings *s)
+{
+        char version[32], cluster[32], theirs[PATH_MAX], ours[PATH_MAX];
+        struct pg_conf conf = {0};
+
+        if (sscanf(s->config, "/etc/postgresql/%31[0-9]/%31[^/]", version, cluster) != 2 &&
+            sscanf(s->data, "/var/lib/postgresql/%31[0-9]/%31[^/]", version, cluster) != 2)
+                return false;
+        const char *file = PATH_FORMAT("/etc/postgresql/%s/%s/postgresql.conf", version, cluster);
+        pg_conf_read(&conf, file, s->data);
+        bool differs = realpath(pg_conf_value(&conf, "data_directory", ""), theirs) != NULL &&
+                       (realpath(s->data, ours) == NULL || strcmp(theirs, ours) != 0);
+        pg_conf_free(&conf);
+        return differs;
+}
+
 static int engine_init(struct data_context *d)
 {
         struct pg_engine *pg = calloc(1, sizeof(*pg));
@@ -52,6 +69,7 @@ static int engine_init(struct data_context *d)
         load_engine_state(d);
         pg_find_installation(d);
         d->server.log = pg->install.log;
+        d->server.lacks_unit = is_other_debian_cluster(&d->settings);
         /* Rewrite the password file now: the cluster key may have changed, and a running server rereads the
          * file. */
         (void)pg_passfile_write(d);
@@ -380,7 +398,7 @@ static void inspect_stopping_server(struct data_context *d)
 static bool was_left_running_as_primary(const struct data_context *d)
 {
         return d->desired.goal == DATA_GOAL_PRIMARY && epoch_equal(d->desired.epoch, d->persistent.led) &&
-               !d->persistent.left && !d->promoting;
+               !d->persistent.left && !d->promoting && d->suspension == DATA_NOT_SUSPENDED;
 }
 
 /* A shutdown that another program has begun can wait forever, and the replica cannot be restarted before its end. */
@@ -545,5 +563,6 @@ const struct data_engine data_engine = {.log_directory = "pg_wal",
                                         .kill_blocking_sessions = pg_kill_blocking_sessions,
                                         .end_client_sessions = pg_end_client_sessions,
                                         .step_to_shutdown = step_to_shutdown,
+                                        .can_resume = pg_can_resume,
                                         .operations = &pg_operations,
                                         .check_config = pg_check_config};

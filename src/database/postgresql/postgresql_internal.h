@@ -390,6 +390,7 @@ bool pg_passfile_write(struct data_context *d);
 /* Starting and stopping (server.c). */
 /* Starts a standby; DATA_STEP_PENDING until it responds. */
 enum data_step_result pg_start_standby(struct data_context *d);
+bool pg_can_resume(struct data_context *d); /* See struct data_engine. */
 /* DATA_STEP_PENDING until the server has exited, then DATA_STEP_DONE. */
 enum data_step_result pg_stop_server(struct data_context *d);
 /* Returns true if a server that is shutting down has written its shutdown checkpoint and sent all WAL to its

@@ -124,6 +124,8 @@ static enum data_step_result handle_start_failure(struct data_context *d)
         char why[DATA_TEXT_SIZE];
 
         pg->started_at = 0;
+        if (d->suspension == DATA_SUSPENDED)
+                (void)pg_create_standby_signal(d);
         if (remove_empty_lock_files(d))
                 return DATA_STEP_PENDING;
         pg->starts_failed++;
@@ -250,7 +252,7 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
         enum data_step_result step = data_server_await_unit(d);
-        bool spooled = false;
+        bool spooled = false, resumes = d->suspension == DATA_SUSPENDED;
 
         if (step != DATA_STEP_NEXT)
                 return step;
@@ -259,7 +261,7 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
                 return DATA_STEP_FAILED;
         pg_control_read(d);
         if (!pg_layout_move_into_place(d) || !read_and_check_server_config(d) || !raise_wal_level(d) ||
-            !prepare_data_directory(d, &spooled))
+            !(resumes ? pg_settings_write(d) : prepare_data_directory(d, &spooled)))
                 return DATA_STEP_FAILED;
         if (is_port_in_use(pg_port(d)))
                 return data_fail_step(
@@ -269,7 +271,30 @@ static enum data_step_result prepare_and_launch(struct data_context *d)
         pg->wal_init_zero_due = data_now_ms() + WAL_INIT_ZERO_RESTORE_MS;
         pg->primary_at_start = data_should_replicate_from_peer(d) ? d->desired.owner : DATA_NO_NODE;
         pg->sync_requested = false;
-        return launch_server(d, &pg->control, spooled);
+        return resumes ? pg_start_as_primary(d) : launch_server(d, &pg->control, spooled);
+}
+
+/* Replication rule K4 must hold from the start of a server that is not promoted. */
+static bool would_wait_for_replicas(const struct data_context *d)
+{
+        struct pg_conf conf = {0};
+
+        pg_conf_read_variables(&conf, PG_DATA_PATH(d, PG_REPLICATION_CONF_FILE));
+        const char *names = pg_conf_value(&conf, "synchronous_standby_names", "");
+        bool waits = !conf.incomplete && (names[0] != '\0' || !d->desired.strict) &&
+                     (d->desired.wait & ~d->desired.may_join & ~pg_sync_names_parse(d, names)) == 0;
+        pg_conf_free(&conf);
+        return waits;
+}
+
+bool pg_can_resume(struct data_context *d)
+{
+        uint64_t checkpoint;
+        uint32_t state;
+
+        return pg_read_cluster_state(d, &state, &checkpoint) == 0 && state == PG_STATE_SHUT_DOWN &&
+               checkpoint >= pg_get_engine(d)->last_position && !pg_has_run_unmanaged(d) &&
+               pg_uses_generated_config(d) && would_wait_for_replicas(d);
 }
 
 /* synchronous_standby_names need not be set here. haven's configuration files still have the value from the

@@ -1,9 +1,11 @@
 /* haven-unit's main(), and the commands that the drop-in gives to a database server's unit (protocol.h). */
 #include "base/child/process.h"
 #include "base/cleanup.h"
+#include "base/clock.h"
 #include "base/net/socket.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "database/unit/announce.h"
 #include "database/unit/control.h"
 #include "database/unit/drop_in.h"
 
@@ -14,16 +16,22 @@
 #include <poll.h>
 #include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-#define START_TIMEOUT span_s(60)
-#define ARGUMENTS_MAX 512
+#define ANSWER_TIMEOUT span_s(60)
+#define NOTICE_TIMEOUT span_s(1) /* haven-data also reads a request whose sender has left. */
+/* haven may need a quorum or a full copy before it starts the server. */
+#define PERMISSION_TIMEOUT span_s(900)
+#define RETRY_MS           200
+#define ARGUMENTS_MAX      512
 
-static const char *name, *unit;
+static char *name, *account, *unit;
 static char message[UNIT_MESSAGE_SIZE + 1];
 
 /* The programs that haven-data runs get these variables too. They keep their user, and a locale that haven can parse. */
@@ -38,30 +46,68 @@ static size_t append_environment(size_t n)
         return n;
 }
 
-/* Returns the length of haven-data's answer in `message`. Prints an error and returns 0 if the request fails. */
-static size_t request(const char *word, span limit)
+/* Returns the length of haven-data's answer in `message`, or a negative errno if there is none. Prints the error of a
+ * refusal, and then returns 0. */
+static ssize_t request(const char *word, span limit)
 {
         auto_close int fd = socket_connect_unix(UNIT_PATH(name, "socket"), SOCK_SEQPACKET, limit);
         size_t length = text_format(message, sizeof(message), "%s %s", word, unit);
 
-        if (fd < 0) {
-                warnx("haven manages this server, but does not answer (%s); run 'systemctl start havend', or see haven-databases(5) to use %s without haven",
-                      strerror(-fd), unit);
-                return 0;
-        }
+        if (fd < 0)
+                return fd;
         if (strcmp(word, "run") == 0)
                 length = append_environment(length + 1);
         ssize_t n =
                 send(fd, message, length, MSG_NOSIGNAL) > 0 ? recv(fd, message, UNIT_MESSAGE_SIZE, 0) : -1;
-        if (n <= 0) {
-                warnx("haven manages this server, and is not ready; see 'haven status'");
-                return 0;
-        }
+        if (n <= 0)
+                return n == 0 ? -ECONNRESET : -errno;
         message[n] = '\0';
-        if (message[0] == '\0')
-                return (size_t)n;
+        /* A haven-data of release 0.5.0 refuses the requests that it does not know. */
+        if (message[0] == '\0' || (TEXT_IS_ONE_OF(word, "ready", "restarting", "stopping") &&
+                                   text_starts_with(message, UNIT_UNKNOWN_REQUEST)))
+                return n;
         warnx("%s", message);
         return 0;
+}
+
+static void exit_unless_granted(ssize_t result)
+{
+        if (result == -EAGAIN)
+                warnx("haven manages this server, and is not ready; see 'haven status'");
+        else if (result < 0)
+                warnx("haven manages this server, but does not answer (%s); run 'systemctl start havend', or see haven-databases(5) to use %s without haven",
+                      strerror((int)-result), unit);
+        if (result <= 0)
+                exit(UNIT_FAILURE);
+}
+
+static bool is_havend_known_to_stay_down(void)
+{
+        return SYSTEMCTL("show", "--property=ActiveState,Job", "havend.service") &&
+               strstr(unit_output, "Job=\n") && !strstr(unit_output, "ActiveState=activ");
+}
+
+/* At boot, the unit can start before havend. A failure would also keep the units that require it from starting. */
+static void ask_for_permission(void)
+{
+        int64_t end = clock_now_ms(CLOCK_BOOTTIME) + span_to_ms(ANSWER_TIMEOUT);
+        ssize_t result;
+
+        while ((result = request("ask", PERMISSION_TIMEOUT)) < 0 && clock_now_ms(CLOCK_BOOTTIME) < end &&
+               !is_havend_known_to_stay_down())
+                poll(NULL, 0, RETRY_MS);
+        exit_unless_granted(result);
+}
+
+/* A failure makes systemd stop the server, so the absence of haven-data is none. */
+static void await_server(int pidfd)
+{
+        ssize_t result;
+
+        while ((result = request("ready", SPAN_ZERO)) < 0 && pidfd != -1 &&
+               poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, RETRY_MS) == 0)
+                ;
+        exit_unless_granted(result);
 }
 
 /* A drop-in of an earlier release does not use haven-unit-env. */
@@ -86,7 +132,7 @@ static void restore_environment(void)
 }
 
 /* systemd leaves this to the program if the unit has no User=, as for Debian's PostgreSQL, or has PermissionsStartOnly=. */
-static void switch_to_user(const char *account)
+static void switch_to_user(void)
 {
         const struct passwd *user = getpwnam(account);
         bool is_root = getuid() == 0;
@@ -132,11 +178,10 @@ static void redirect_output(char *log)
 
 static _Noreturn void run_server(void)
 {
-        char *end = message + request("run", START_TIMEOUT), *at = message + 1,
-             *argv[ARGUMENTS_MAX + 1] = {""};
+        ssize_t n = request("run", ANSWER_TIMEOUT);
 
-        if (end == message)
-                exit(UNIT_FAILURE);
+        exit_unless_granted(n);
+        char *end = message + n, *at = message + 1, *argv[ARGUMENTS_MAX + 1] = {""};
         redirect_output(at);
         while ((at += strlen(at) + 1) < end && at[0] != '\0')
                 putenv(at);
@@ -153,34 +198,65 @@ static void interrupt_wait(int number)
 /* If haven-data does not stop the server, systemd's SIGTERM does. PostgreSQL would then wait for its clients, so it is
  * asked for a fast shutdown. Only the postmaster may get that SIGINT: a backend would cancel its wait for the replica, and
  * report a successful commit. */
-static void stop_server(pid_t server)
+static void stop_server(int pidfd)
 {
-        auto_close int pidfd = (int)syscall(SYS_pidfd_open, server, 0);
-
         /* systemd sends this signal when the stop timeout expires. */
         sigaction(SIGTERM, &(struct sigaction){.sa_handler = interrupt_wait}, NULL);
-        if (request("stop", SPAN_ZERO) == 0 && unit_is_postgresql(unit) &&
+        if (request("stop", SPAN_ZERO) <= 0 && unit_is_postgresql(unit) &&
             syscall(SYS_pidfd_send_signal, pidfd, SIGINT, NULL, 0) == 0)
                 poll(&(struct pollfd){.fd = pidfd, .events = POLLIN}, 1, -1);
 }
 
+static int request_as_user(int errors, const void *word)
+{
+        (void)dup2(errors, STDERR_FILENO);
+        switch_to_user();
+        span limit = strcmp(word, "stop") == 0       ? SPAN_ZERO
+                     : strcmp(word, "stopping") == 0 ? NOTICE_TIMEOUT
+                                                     : ANSWER_TIMEOUT;
+        return request(word, limit) == 0 ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+/* Root only prints the reason, because the journal shows another user's messages only for the companion. */
+static bool is_refused(const char *word)
+{
+        char reason[2048] = "";
+        pid_t pid;
+        auto_close int fd = child_fork_with_socket(request_as_user, word, SOCK_STREAM, &pid);
+
+        if (fd < 0)
+                return false;
+        if (recv(fd, reason, sizeof(reason) - 1, MSG_WAITALL) > 0) {
+                reason[strcspn(reason, "\n")] = '\0';
+                fprintf(stderr, "%s\n", text_sanitize(reason));
+        }
+        return child_wait(pid) == W_EXITCODE(EXIT_FAILURE, 0);
+}
+
 int main(int argc, char **argv)
 {
-        if (argc == 7 && strcmp(argv[1], "control") == 0)
-                return unit_control(&(struct unit_server){argv[2], argv[3], argv[4], argv[5], argv[6]});
+        if (argc == 8 && strcmp(argv[1], "control") == 0)
+                return unit_control(
+                        &(struct unit_server){argv[2], argv[3], argv[4], argv[5], argv[6], argv[7]});
         if (argc == 2 && strcmp(argv[1], "refresh") == 0)
                 return unit_refresh();
-        if (argc != 5 || !TEXT_IS_ONE_OF(argv[1], "ask", "run", "stop"))
+        if (argc != 5 || !TEXT_IS_ONE_OF(argv[1], "announce", "ask", "run", "ready", "stop"))
                 errx(2, "this program is started by haven and systemd, and cannot be run manually");
         name = argv[2];
+        account = argv[3];
         unit = argv[4];
-        switch_to_user(argv[3]);
-        if (strcmp(argv[1], "ask") == 0)
-                return request("ask", START_TIMEOUT) == 0 ? UNIT_FAILURE : EXIT_SUCCESS;
+        if (strcmp(argv[1], "announce") == 0)
+                return unit_announce(unit, is_refused);
+        switch_to_user();
         if (strcmp(argv[1], "run") == 0)
                 run_server();
         const char *server = getenv("MAINPID");
-        if (server != NULL) /* systemd also runs this command after the server has exited. */
-                stop_server(atoi(server));
+        auto_close int pidfd = server == NULL ? -1 : (int)syscall(SYS_pidfd_open, atoi(server), 0);
+        if (strcmp(argv[1], "ask") == 0)
+                ask_for_permission();
+        else if (strcmp(argv[1], "ready") == 0)
+                await_server(pidfd);
+        else if (server != NULL) /* systemd also runs ExecStop= after the server has exited. */
+                stop_server(pidfd);
         return EXIT_SUCCESS;
 }

@@ -1,18 +1,79 @@
 /* Finds the unit of a database server, installs haven's drop-in, and starts the unit (control.h). */
 #include "database/unit/control.h"
 
+#include "base/child/process.h"
 #include "base/parse.h"
 #include "base/text.h"
 #include "database/unit/drop_in.h"
 #include "database/unit/option_file.h"
 
 #include <err.h>
+#include <glob.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Sets `unit`, and returns true if that unit exists. */
+#define QUERY_TIMEOUT span_s(10)
+
+static bool is_same_directory(const char *a, const char *b)
+{
+        struct stat x, y;
+
+        return strcmp(a, b) == 0 ||
+               (stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino);
+}
+
+/* Gives a unit that runs other data back to its package. */
+static bool runs_data_directory(const struct unit_server *s, char *unit)
+{
+        char *query[] = {"/usr/bin/env",           "systemctl", "show", "--value",
+                         "--property=Environment", unit,        NULL};
+        struct drop_in old;
+        bool was_ours = drop_in_read(unit, &old) && strcmp(old.name, s->name) == 0;
+
+        if (!unit_run_systemctl(query, QUERY_TIMEOUT))
+                return was_ours;
+        /* SUSE's unit has its default elsewhere. */
+        const char *data = strcmp(unit, "postgresql.service") == 0 ? "/var/lib/pgsql/data" : "";
+        for (char *at = unit_output, *entry; at != NULL;) {
+                bool is_quoted = at[0] == '"';
+
+                at += is_quoted;
+                entry = strsep(&at, is_quoted ? "\"" : " \n");
+                if (text_starts_with(entry, "PGDATA="))
+                        data = entry + strlen("PGDATA=");
+        }
+        if (is_same_directory(data, s->data))
+                return true;
+        if (was_ours && !drop_in_remove(&old))
+                warnx("cannot return %s to its package: %s", unit, unit_output);
+        return false;
+}
+
+/* Debian's postgresql.service runs no server. */
+static bool find_unit_by_pgdata(const struct unit_server *s, char unit[static UNIT_NAME_SIZE])
+{
+        bool is_debian = access("/usr/bin/pg_ctlcluster", F_OK) == 0;
+        glob_t files = {0};
+
+        unit[0] = '\0';
+        (void)glob("{/etc,/usr/local/lib,/usr/lib}/systemd/system/postgresql*.service", GLOB_BRACE, NULL,
+                   &files);
+        for (size_t i = 0; i < files.gl_pathc; i++) {
+                char *name = strrchr(files.gl_pathv[i], '/') + 1;
+
+                if (!text_ends_with(name, "@.service") &&
+                    !(is_debian && strcmp(name, "postgresql.service") == 0) &&
+                    S_ISREG(unit_file_mode(name)) && runs_data_directory(s, name) && unit[0] == '\0')
+                        text_copy(unit, UNIT_NAME_SIZE, name);
+        }
+        globfree(&files);
+        return unit[0] != '\0';
+}
+
+/* Sets `unit`, and returns true if that unit exists. If a configuration file names the unit's data directory, haven-data
+ * has compared it, because the server's account may be able to write that file. */
 static bool find_unit(const struct unit_server *s, char unit[static UNIT_NAME_SIZE])
 {
         char version[32], cluster[32];
@@ -31,10 +92,8 @@ static bool find_unit(const struct unit_server *s, char unit[static UNIT_NAME_SI
                 text_format(unit, UNIT_NAME_SIZE, "postgresql@%s-%s.service", version, cluster);
                 return access(config, F_OK) == 0 && !strchr(cluster, '-') && !S_ISLNK(unit_file_mode(unit)) &&
                        S_ISREG(unit_file_mode("postgresql@.service"));
-        } else if (sscanf(s->data, "/var/lib/pgsql/%31[0-9]", version) == 1) {
-                text_format(unit, UNIT_NAME_SIZE, "postgresql-%s.service", version);
-        } else if (strcmp(s->data, "/var/lib/pgsql/data") == 0) {
-                text_copy(unit, UNIT_NAME_SIZE, "postgresql.service");
+        } else {
+                return find_unit_by_pgdata(s, unit);
         }
         return S_ISREG(unit_file_mode(unit));
 }
@@ -69,7 +128,7 @@ static bool take_control(const struct drop_in *d)
 }
 
 /* Never cancels a stop that an administrator or a package has requested. haven-data repeats its order. */
-static bool start_unit(struct drop_in *d)
+static bool start_unit(const struct drop_in *d)
 {
         if (!take_control(d))
                 return false;
@@ -79,7 +138,7 @@ static bool start_unit(struct drop_in *d)
         if (strchr(d->unit, '@') != NULL)
                 (void)SYSTEMCTL("start", "--no-block", "--job-mode=ignore-requirements",
                                 "postgresql.service");
-        return SYSTEMCTL("start", "--job-mode=fail", d->unit);
+        return SYSTEMCTL("start", "--job-mode=fail", (char *)d->unit);
 }
 
 /* With this link, haven-core kills the server without the help of systemd. */
@@ -105,6 +164,13 @@ static void answer(const char *text)
         (void)!write(STDOUT_FILENO, text, strlen(text) + 1);
 }
 
+/* Runs in a process of its own, because the start lasts until the server accepts connections. */
+static int start_unit_and_answer(const void *drop_in)
+{
+        answer(start_unit(drop_in) ? "" : unit_output[0] ? unit_output : "systemd does not respond");
+        return EXIT_SUCCESS;
+}
+
 /* A masked unit loads no drop-in, and haven-data starts its server directly. */
 static void remove_options_of_masked_unit(const struct drop_in *d)
 {
@@ -124,6 +190,7 @@ int unit_control(const struct unit_server *server)
                 return EXIT_FAILURE;
         text_copy(d.name, sizeof(d.name), server->name);
         text_copy(d.user, sizeof(d.user), server->user);
+        text_copy(d.state, sizeof(d.state), server->state);
         if (order != UNIT_ADOPT || !find_unit(server, d.unit)) {
                 remove_options_of_masked_unit(&d);
                 unlink(UNIT_PATH(server->name, "cgroup"));
@@ -133,13 +200,16 @@ int unit_control(const struct unit_server *server)
         answer(d.unit);
         if (!take_control(&d) || !drop_in_disable_socket(&d))
                 warnx("cannot take control of %s: %s", d.unit, unit_output);
-        while (read(STDIN_FILENO, &order, 1) == 1)
-                if (order == UNIT_RECORD_CGROUP)
+        for (pid_t starter = -1; read(STDIN_FILENO, &order, 1) == 1;) {
+                if (order == UNIT_RECORD_CGROUP) {
                         record_cgroup(&d);
-                else
-                        answer(start_unit(&d)   ? ""
-                               : unit_output[0] ? unit_output
-                                                : "systemd does not respond");
+                        continue;
+                }
+                (void)child_wait(starter);
+                starter = child_fork(start_unit_and_answer, &d);
+                if (starter < 0)
+                        answer(strerror(-starter));
+        }
         return EXIT_SUCCESS;
 }
 

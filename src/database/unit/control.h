@@ -2,7 +2,7 @@
 #pragma once
 
 struct unit_server {
-        const char *name, *user, *engine, *config, *data;
+        const char *name, *user, *engine, *config, *data, *state;
 };
 
 /* Carries out the orders on standard input (protocol.h) until haven-data exits. Returns an exit status. */

@@ -58,24 +58,48 @@ static const char *program_directory(void)
         return path;
 }
 
-static bool write_file(const char *unit, const char *text)
+static char *companion_unit(const struct drop_in *d, char name[static 2 * UNIT_NAME_SIZE])
 {
-        const char *path = DROP_IN_PATH(unit);
+        text_format(name, 2 * (size_t)UNIT_NAME_SIZE, "haven-announces-%s", d->unit);
+        for (char *at = name; (at = strchr(at, '@')) != NULL;)
+                *at = '-';
+        return name;
+}
 
+/* Sets *changed unless the file is current. */
+static bool write_file(const char *path, const char *text, bool *changed)
+{
         if (file_has_content(path, text, strlen(text)))
                 return true;
+        *changed = true;
         directory_create_parents(path);
         int r = file_replace(path, text, strlen(text), 0644);
         if (r != 0)
                 text_format(unit_output, sizeof(unit_output), "cannot write %s: %s", path, strerror(-r));
-        return r == 0 && SYSTEMCTL("daemon-reload");
+        return r == 0;
+}
+
+static bool write_companion(const struct drop_in *d, const char *companion, bool *changed)
+{
+        char text[2 * PATH_MAX];
+
+        text_format(
+                text, sizeof(text),
+                DROP_IN_HEADER
+                "[Unit]\nDescription=Announces a stop or restart of %s to haven\nPartOf=%s\nAfter=%s\n"
+                "DefaultDependencies=no\nConflicts=shutdown.target\nBefore=shutdown.target\nStartLimitIntervalSec=0\n"
+                "[Service]\nType=oneshot\nRemainAfterExit=yes\nTimeoutStopSec=1h\n"
+                "LogExtraFields=OBJECT_SYSTEMD_UNIT=%s\nExecStop=-%s/haven-unit announce %s %s %s\n",
+                d->unit, d->unit, d->unit, d->unit, program_directory(), d->name, d->user, d->unit);
+        return write_file(PATH_FORMAT(DROP_IN_ROOT "/%s", companion), text, changed);
 }
 
 /* docs/internals/processes.md gives the reasons for these settings. */
 bool drop_in_install(const struct drop_in *d)
 {
         const char *prefix = COMMAND_PREFIX;
-        char text[8 * PATH_MAX], arguments[3 * UNIT_NAME_SIZE];
+        char text[8 * PATH_MAX], arguments[3 * UNIT_NAME_SIZE], companion[2 * UNIT_NAME_SIZE];
+        bool changed = false;
 
         if (program_directory()[0] == '\0') {
                 text_copy(unit_output, sizeof(unit_output), "/proc is not mounted");
@@ -84,15 +108,19 @@ bool drop_in_install(const struct drop_in *d)
         text_format(arguments, sizeof(arguments), "%s %s %%n", d->name, d->user);
         text_format(text, sizeof(text),
                     DROP_IN_HEADER
-                    "[Unit]\nBefore=havend.service\nStartLimitIntervalSec=0\n"
+                    "[Unit]\nWants=%s\nStartLimitIntervalSec=0\n"
                     "[Service]\nType=exec\nPIDFile=\nRestart=no\nRuntimeDirectoryPreserve=yes\n"
-                    "KillSignal=SIGTERM\nRestartKillSignal=SIGTERM\n%s"
+                    "TimeoutStartSec=infinity\nKillSignal=SIGTERM\nRestartKillSignal=SIGTERM\n%s%s"
                     "ExecCondition=%s ask %s\n"
-                    "ExecStart=\nExecStart=%s run %s\nExecStartPost=\n"
+                    "ExecStart=\nExecStart=%s run %s\nExecStartPost=\nExecStartPost=%s ready %s\n"
                     "ExecStop=\nExecStop=-%s stop %s\n",
-                    unit_is_postgresql(d->unit) ? "KillMode=mixed\n" : "", prefix, arguments, prefix,
-                    arguments, prefix, arguments);
-        return write_file(d->unit, text);
+                    companion_unit(d, companion), unit_is_postgresql(d->unit) ? "KillMode=mixed\n" : "",
+                    d->state[0] != '\0' ? PATH_FORMAT("ReadWritePaths=\"-%s\"\n", d->state) : "", prefix,
+                    arguments, prefix, arguments, prefix, arguments, prefix, arguments);
+        if (!write_companion(d, companion, &changed) || !write_file(DROP_IN_PATH(d->unit), text, &changed))
+                return false;
+        /* A server that is already running needs its companion too. */
+        return !changed || (SYSTEMCTL("daemon-reload") && SYSTEMCTL("start", "--no-block", companion));
 }
 
 bool drop_in_is_effective(const struct drop_in *d)
@@ -112,11 +140,13 @@ static char *socket_unit(const struct drop_in *d, char socket[static UNIT_NAME_S
 bool drop_in_disable_socket(const struct drop_in *d)
 {
         char socket[UNIT_NAME_SIZE], text[PATH_MAX];
+        bool changed = false;
 
         text_format(text, sizeof(text), DROP_IN_HEADER "[Unit]\nConditionPathExists=!%s\n",
                     DROP_IN_PATH(d->unit));
         return !S_ISREG(unit_file_mode(socket_unit(d, socket))) ||
-               (write_file(socket, text) && SYSTEMCTL("stop", socket));
+               (write_file(DROP_IN_PATH(socket), text, &changed) &&
+                (!changed || SYSTEMCTL("daemon-reload")) && SYSTEMCTL("stop", socket));
 }
 
 static bool remove_file(const char *unit)
@@ -134,20 +164,23 @@ static bool remove_file(const char *unit)
 
 bool drop_in_remove(const struct drop_in *d)
 {
-        char socket[UNIT_NAME_SIZE];
+        char socket[UNIT_NAME_SIZE], companion[2 * UNIT_NAME_SIZE];
 
+        (void)SYSTEMCTL("stop", companion_unit(d, companion));
+        (void)unlink(PATH_FORMAT(DROP_IN_ROOT "/%s", companion));
         return remove_file(socket_unit(d, socket)) && remove_file(d->unit) && SYSTEMCTL("daemon-reload");
 }
 
-static bool read_drop_in(const char *directory, struct drop_in *ret_drop_in)
+bool drop_in_read(const char *unit, struct drop_in *ret_drop_in)
 {
         char text[8 * PATH_MAX];
 
-        if (!text_ends_with(directory, ".service.d") || strlen(directory) >= UNIT_NAME_SIZE)
+        if (!text_copy(ret_drop_in->unit, UNIT_NAME_SIZE, unit))
                 return false;
-        text_format(ret_drop_in->unit, UNIT_NAME_SIZE, "%.*s", (int)strlen(directory) - 2, directory);
         (void)file_read_text(DROP_IN_PATH(ret_drop_in->unit), text, sizeof(text));
-        const char *command = strstr(text, "/haven-unit run ");
+        const char *command = strstr(text, "/haven-unit run "), *paths = strstr(text, "ReadWritePaths=");
+        if (paths == NULL || sscanf(paths, "ReadWritePaths=\"-%511[^\"]", ret_drop_in->state) != 1)
+                ret_drop_in->state[0] = '\0';
         ret_drop_in->is_ours = strstr(text, PATH_FORMAT("%s/haven-unit run ", program_directory())) != NULL;
         return command != NULL &&
                sscanf(command, "/haven-unit run %95s %95s", ret_drop_in->name, ret_drop_in->user) == 2;
@@ -160,7 +193,8 @@ bool drop_in_for_each(bool (*visit)(const struct drop_in *d))
         bool all = true;
 
         for (const struct dirent *entry; (entry = directory_next(dir));)
-                if (read_drop_in(entry->d_name, &d))
+                if (text_ends_with(entry->d_name, ".service.d") &&
+                    drop_in_read(PATH_FORMAT("%.*s", (int)strlen(entry->d_name) - 2, entry->d_name), &d))
                         all &= visit(&d);
         return all;
 }

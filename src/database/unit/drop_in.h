@@ -13,7 +13,9 @@ struct drop_in {
         char unit[UNIT_NAME_SIZE];
         char name[UNIT_NAME_SIZE]; /* GROUP.RESOURCE */
         char user[UNIT_NAME_SIZE];
-        bool is_ours; /* Set by drop_in_for_each(): the commands belong to this installation of haven. */
+        char state
+                [512]; /* haven-data's directory, in which the server has its log and temporary files; may be "". */
+        bool is_ours; /* Set by drop_in_read(): the commands belong to this installation of haven. */
 };
 
 extern char unit_output[2048];
@@ -24,7 +26,7 @@ bool unit_run_systemctl(char *const *argv, span limit);
 mode_t unit_file_mode(const char *unit);
 bool unit_is_postgresql(const char *unit);
 
-/* Writes the drop-in unless it is current, and makes systemd load it. */
+/* Writes the drop-in and the unit's companion (announce.h) unless they are current, and makes systemd load them. */
 bool drop_in_install(const struct drop_in *d);
 /* Returns true if systemd runs the drop-in's command. unit_output then has the unit's ActiveState. */
 bool drop_in_is_effective(const struct drop_in *d);
@@ -32,5 +34,7 @@ bool drop_in_is_effective(const struct drop_in *d);
 bool drop_in_disable_socket(const struct drop_in *d);
 /* Returns the service and its socket unit to their package. */
 bool drop_in_remove(const struct drop_in *d);
+/* Returns false if no release has installed a drop-in for the unit. */
+bool drop_in_read(const char *unit, struct drop_in *ret_drop_in);
 /* Calls `visit` for each drop-in that any release has installed. Returns true if all calls do. */
 bool drop_in_for_each(bool (*visit)(const struct drop_in *d));

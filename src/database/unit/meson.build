@@ -3,7 +3,7 @@ unit_support = declare_dependency(link_with: unit_lib, dependencies: child_block
 
 # Runs a database server in the systemd unit of its package.
 helpers += {'haven-unit': {
-  'sources': files('commands.c', 'control.c'),
+  'sources': files('announce.c', 'commands.c', 'control.c'),
   'dependencies': unit_support,
 }}
 static_helpers = {'haven-unit-env': files('environment_main.c')}

@@ -9,6 +9,7 @@ enum obstacle {
         OBSTACLE_NO_STORAGE_ACCESS, /* the node has not been unfenced */
         OBSTACLE_REPLICA_LAGS,      /* the group reads from a local replica that is unreadable or lags */
         OBSTACLE_RESOURCE,          /* a resource of the group cannot run here */
+        OBSTACLE_DATABASE_STOPPED,  /* the database's unit was stopped, or its restart has failed */
         OBSTACLE_LOCAL_SERVICE,     /* a check with `everywhere`, or a needed local instance, is not up */
         OBSTACLE_CUT_OFF,           /* the node does not reach its clients or its real servers */
         OBSTACLE_NO_ROUTE,          /* the node lacks the default route */

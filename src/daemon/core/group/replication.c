@@ -121,6 +121,10 @@ void core_replication_on_report(struct core *core, int group)
         core_set_obstacle(core, group, OBSTACLE_DISK_FULL, v->status.full,
                           v->status.full ? "the database disk is full"
                                          : "the database disk has free space again");
+        core_set_obstacle(core, group, OBSTACLE_DATABASE_STOPPED, v->status.out_of_service,
+                          v->status.out_of_service
+                                  ? "the database server's unit was stopped, and has not started again"
+                                  : "the database server is no longer stopped");
         bool upgraded = awaits_restart_for_upgrade(core, group, &v->status);
         core_set_obstacle(core, group, OBSTACLE_UPGRADED, upgraded,
                           upgraded ? "the database server needs a restart after a package upgrade"

@@ -161,7 +161,7 @@ static enum data_step_result report_replicating(struct data_context *d)
         const char *owner = data_primary_name(d);
         const struct maria_slave_status *s = &m->state.slave;
 
-        m->primary_was_promoted = false;
+        m->primary_was_promoted = m->awaits_primary = false;
         if (s->behind_seconds > 1)
                 data_set_status(d, "replicating from %s, %u s behind", owner, s->behind_seconds);
         else
@@ -219,11 +219,16 @@ static enum data_step_result handle_io_thread_state(struct data_context *d)
                 data_set_status(d, "cannot connect to %s for replication: %s", owner, s->io_error_text);
                 break;
         }
-        if (!s->io_running && !maria_execute(m, "start slave io_thread"))
+        /* The thread would sleep for up to a second, while the commits of a restarted primary wait. */
+        bool wakes = s->io_running && m->peer[d->desired.owner].is_primary && m->awaits_primary;
+        m->awaits_primary = s->io_error != 0 && !m->peer[d->desired.owner].is_primary;
+        if (wakes && !maria_stop_io_thread(m))
+                return data_fail_step(d, "cannot stop replication: %s", m->sql_error);
+        if ((!s->io_running || wakes) && !maria_execute(m, "start slave io_thread"))
                 return data_fail_step(d, "cannot replicate from %s: %s", owner, m->sql_error);
         if (s->io_error == 0 && !s->io_connected)
                 data_set_status(d, "connecting to %s", owner);
-        return s->io_running ? DATA_STEP_DONE : DATA_STEP_PENDING;
+        return s->io_running && !wakes ? DATA_STEP_DONE : DATA_STEP_PENDING;
 }
 
 /* Sets m->clone_reason if the tables may differ from the primary's even though the GTID positions are

@@ -78,6 +78,9 @@ static void handle_connect_failure(struct data_context *d, struct maria_peer *p)
                 data_log_event(d, "%s", r->text);
         }
         disconnect_peer(p);
+        /* The commits of a primary that restarts wait until its synchronous replica has reconnected. */
+        if (r->code == 0 && d->desired.mark && node == d->desired.owner)
+                p->next_poll = data_now_ms() + FAST_POLL_INTERVAL_MS;
 }
 
 /* Processes the result of one step of a nonblocking connect. */

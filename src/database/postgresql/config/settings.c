@@ -478,8 +478,9 @@ bool pg_settings_write(struct data_context *d)
         if (!pg_create_standby_signal(d))
                 return data_fail(d, "cannot write %s/standby.signal: %s", d->settings.data,
                                  data_error_text(errno));
-        if (!pg_write_replication_conf(d) || write_main_conf_file(d) < 0 || !remove_obsolete_settings(d) ||
-            !pg_passfile_write(d))
+        /* A suspended primary keeps the list of its synchronous replicas. */
+        if ((d->suspension != DATA_SUSPENDED && !pg_write_replication_conf(d)) ||
+            write_main_conf_file(d) < 0 || !remove_obsolete_settings(d) || !pg_passfile_write(d))
                 return false;
         report_overrides(d);
         report_removed_sync_slots(d);

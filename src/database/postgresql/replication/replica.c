@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define DIVERGENCE_CHECK_MS     500
+#define RECONNECT_CHECK_MS      100
 #define PRIMARY_CHANGE_GRACE_MS 5000
 
 bool pg_may_replicate(const struct data_context *d)
@@ -74,7 +75,11 @@ static enum data_step_result check_and_handle_divergence(struct data_context *d)
                         d,
                         "%s contains another database, not a copy of the database on %s. haven does not overwrite an unrelated database. To make this node a replica, stop havend on this node, move the directory away, and start havend again",
                         d->settings.data, owner);
-        default: return DATA_STEP_PENDING;
+        default:
+                /* The commits of a primary that restarts wait until its synchronous replicas have reconnected. */
+                if (d->desired.mark && pg->state.conninfo[0] != '\0')
+                        pg->divergence_check_due = data_now_ms() + RECONNECT_CHECK_MS;
+                return DATA_STEP_PENDING;
         }
 }
 

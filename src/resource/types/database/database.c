@@ -230,6 +230,8 @@ static struct data_desired_state build_desired_state(const struct database_resou
         w.owner = (uint8_t)db->r.context->setup.self;
         w.evict = db->users_stopping &&
                   instant_reached(instant_now(), instant_add(db->users_stopping_since, SESSION_GRACE_TIME));
+        w.moving = db->view.status.out_of_service &&
+                   (db->users_stopping || epoch_compare(k->epoch, w.epoch) > 0);
         w.wait = k->wait;
         w.may_join = k->may_join;
         return w;
@@ -245,7 +247,8 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                epoch_equal(a->hung, b->hung) && a->strict == b->strict &&
                a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
-               a->superseded == b->superseded && strcmp(a->document, b->document) == 0;
+               a->superseded == b->superseded && a->moving == b->moving &&
+               strcmp(a->document, b->document) == 0;
 }
 
 static bool is_same_goal(const struct data_desired_state *a, const struct data_desired_state *b)
@@ -354,6 +357,8 @@ static void on_helper_status(void *user, const struct data_observed_state *is)
         db->view.has_report = true;
         db->view.reported_at = instant_now();
         db->view.revision = revision_from_command_id(db, is->order);
+        if (is->suspended || db->view.status.suspended) /* This excuses the group's checks. */
+                db->r.external_restart_end = is->suspended ? INSTANT_NEVER : instant_now();
         db->view.status = *is;
         replica_health_update(&db->health, &db->desired, is);
         hang_detector_on_status(&db->hang, is);

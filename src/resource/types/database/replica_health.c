@@ -16,6 +16,8 @@
 /* A primary whose disk is still full after this time has found no replica that could take over. */
 #define FULL_PRIMARY_SWITCHOVER_TIME span_s(10)
 
+#define STOPPED_UNIT_REMEDY "fix any error in the server's log, and start the server's unit if it is stopped"
+
 static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_UNSAFE_COMMITS] = &problem_data_unsafe_commits,
         [DATA_WARN_LOG_NOT_ARCHIVED] = &problem_data_archive_failing,
@@ -51,9 +53,13 @@ static bool is_serving(const struct data_observed_state *is)
 void replica_health_update(struct replica_health *h, const struct data_desired_state *want,
                            const struct data_observed_state *is)
 {
-        bool stays_down = is->role == DATA_ROLE_DOWN && want->alone;
+        bool stays_down = is->role == DATA_ROLE_DOWN && (want->alone || is->out_of_service);
 
         h->reported_at = instant_now();
+        if (!is->suspended)
+                h->suspended_since = (instant){0};
+        else if (h->suspended_since.us == 0)
+                h->suspended_since = h->reported_at;
         if (is->role != DATA_ROLE_STARTING || !is->answers_unknown)
                 h->starting_since = (instant){0};
         else if (h->starting_since.us == 0)
@@ -141,6 +147,16 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
                         ->disqualifies = is_replica;
                 return;
         }
+        if (view->status.suspended) {
+                struct problem *p =
+                        problem_raise(to, &problem_data_server_failing, "the primary is not serving: %s",
+                                      h->first_failed.us != 0 ? h->failure : view->status.text);
+                problem_set_remedy(p, STOPPED_UNIT_REMEDY);
+                p->severity = SEVERITY_SERVICE_DOWN;
+                p->confirmed =
+                        instant_reached(to->now, instant_add(h->suspended_since, SERVER_FAILING_AFTER));
+                return;
+        }
         if (h->unresponsive_since.us != 0 && !view->unresponsive &&
             instant_reached(to->now, instant_add(h->unresponsive_since, REPORT_STALE_AFTER)))
                 problem_set_remedy(
@@ -160,6 +176,8 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
                                                   h->failure[0] ? h->failure : "the server has failed");
                 p->confirmed =
                         instant_reached(h->last_failed, instant_add(h->first_failed, SERVER_FAILING_AFTER));
+                if (view->status.out_of_service)
+                        problem_set_remedy(p, STOPPED_UNIT_REMEDY);
                 p->disqualifies = is_replica;
         } else if (h->starting_since.us != 0 && !view->unresponsive &&
                    instant_reached(to->now, instant_add(h->starting_since, r->config.start_timeout))) {

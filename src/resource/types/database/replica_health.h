@@ -7,7 +7,8 @@
 /* Tracks whether the local database server keeps failing or does not answer. Initialize this struct with
  * zeros. */
 struct replica_health {
-        instant starting_since; /* 0 unless a server process is starting. */
+        instant suspended_since; /* 0 unless the primary is suspended. */
+        instant starting_since;  /* 0 unless a server process is starting. */
         /* The time of haven-data's last report. Before the first report, the time at which
          * replica_health_report_problems() was first called. */
         instant reported_at;

@@ -50,6 +50,8 @@ def abandoned_commits(s, fault):
         yield primary
         commits.assert_all_fail()
         s.sh(primary, "rm -f /etc/systemd/system/UNIT.d/zzz.conf; systemctl daemon-reload")
+    if fault is havend_hung:  # haven-data has learned of the stop.
+        s.sh(primary, "systemctl start UNIT", timeout=180)
     s.wait_redundant()
 
 
@@ -96,6 +98,8 @@ def test_stop_completes_no_commit_while_havend_runs(lab, servers, engine):
             commits = unit_stops.WaitingCommits(s.writer, s.c.address)
             stop_slow_server(s, primary, command)
             commits.assert_all_fail()
+        if "stop" in command:
+            s.sh(primary, "systemctl stop UNIT; systemctl start UNIT", timeout=180)
         wait_for(lambda: s.servers(primary) not in ([], running), 120, "the node has a new server", 0.3)
         s.wait_redundant()
     databases.check([s.writer])

@@ -47,7 +47,7 @@ def test_systemctl_on_each_node_loses_no_row_and_needs_no_copy(lab, servers, eng
         assert s.servers(name) == running
         if engine == "mysql":
             s.sh(name, "chmod 700 /run/mysqld")  # as an upgrade of Ubuntu's package does
-    for command in ("restart UNIT", "stop UNIT", *(["restart postgresql"] if engine == "postgresql" else [])):
+    for command in ("restart UNIT", "stop UNIT; systemctl start UNIT", *(["restart postgresql"] if engine == "postgresql" else [])):
         for name in reversed(s.roles()):
             running, began = s.servers(name), now()
             s.sh(name, "systemctl " + command)
@@ -91,10 +91,10 @@ def test_restart_of_a_unit_is_no_failure_and_notifies_nobody(lab, servers, engin
 
 
 @pytest.mark.parametrize("command", ["maintenance", "maintenance group shop"], ids=["cluster", "group"])
-def test_primary_that_is_restarted_in_maintenance_is_reported(lab, servers, command):
+def test_primary_that_is_killed_in_maintenance_is_reported(lab, servers, command):
     s = Site(lab, servers, "postgresql")
     s.c.haven(*command.split(), "on")
-    s.sh("alpha", "systemctl restart UNIT")
+    s.sh("alpha", "systemctl kill --signal=KILL UNIT")
     problem = health.wait_problem(s.c, "resource-failed", node="alpha")
     assert "haven %s off" % command in problem["remedy"]
     s.c.wait_status(lambda status: status["health"] == "critical" and status["groups"][0]["state"] == "blocked", "no node says 'started'")
@@ -257,7 +257,7 @@ def test_mariadb_has_the_settings_of_its_unit_and_follows_its_package(lab, serve
         s.sh("beta", change)
         s.wait_replaced("beta", running)
 
-    s.sh("beta", "echo no-such-option >>%s; systemctl restart UNIT" % OPTIONS, check=False)
+    s.sh("beta", "echo no-such-option >>%s; systemctl stop UNIT; systemctl start UNIT" % OPTIONS, check=False)
     s.c.wait_status(lambda status: any("does not support" in p["cause"] for p in health.problems(status)), "the error is explained")
     s.sh("beta", "sed -i /no-such-option/d " + OPTIONS)
     s.check()
@@ -301,7 +301,7 @@ def test_start_of_more_than_two_minutes_is_not_interrupted(lab, servers, engine)
             s.sh("beta", "mkfifo -m 666 /var/gate.sql; echo init-file = /var/gate.sql >>" + OPTIONS)
             gate = stack.enter_context(open(s.c["beta"].root() + "/var/gate.sql", "r+b", buffering=0))
             stack.callback(gate.write, b"do 1;\n")
-        s.sh("beta", "systemctl restart UNIT")
+        s.sh("beta", "systemctl restart --no-block UNIT")
         server, = wait_for(lambda: set(s.servers("beta")) - set(running), 60, "the server starts", 0.2)
         assert_survives(beta, server, 130)
         health.wait_problem(s.c, "data-server-failing", node="beta")

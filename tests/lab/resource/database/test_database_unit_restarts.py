@@ -1,0 +1,171 @@
+"""A restart, stop or start of a database's unit has the effect and the exit status that it has on one server."""
+import re
+
+import pytest
+
+from databases_haven import GROUP
+from lab import health, now, wait_for
+from lab.tools import PG_VERSION
+from lab.watched import quiet_for
+from packaged_databases import PACKAGES, Site
+
+pytestmark = pytest.mark.memory
+every_engine = pytest.mark.parametrize("engine", list(PACKAGES))
+debian_engines = pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
+APPLICATION = 'process app { command = "/usr/bin/sleep 3600" }\ncheck tcp { address = 127.0.0.1  port = %d  interval = 500ms }'
+SLOW_SHUTDOWN = "archive_mode = on\narchive_command = 'sleep 4'"
+# The files pass the validation, and the start fails.
+FAILS_LATE = {"postgresql": "huge_pages = on\nhuge_page_size = 1GB", "mariadb": "tmpdir = /nonexistent"}
+
+
+def succeeds(s, name, command):
+    return s.c[name].sh(command.replace("UNIT", s.unit), check=False, timeout=180).returncode == 0
+
+
+def events(s):
+    return "".join(s.sh(name, "haven events --all") for name in s.c.nodes)
+
+
+@every_engine
+def test_restarted_primary_returns_and_its_group_keeps_running(lab, servers, engine):
+    s = Site(lab, servers, engine, body=APPLICATION % (5432 if engine == "postgresql" else 3306))
+    application = s.sh("alpha", "pgrep -xf '/usr/bin/sleep 3600'")
+    dropped, files = events(s).count("no longer in sync"), s.data_files()
+    for change in "none", "slow shutdown", "maintenance":
+        if change == "slow shutdown" and engine == "postgresql":
+            s.configure("alpha", SLOW_SHUTDOWN)  # It takes effect with this restart.
+        if change == "maintenance":
+            s.c.haven("maintenance", "group", GROUP, "on")
+        running, began = s.servers("alpha"), now()
+        s.sh("alpha", "systemctl restart UNIT\n" + s.write_once)
+        assert s.servers("alpha") != running and s.roles()[0] == "alpha"
+        s.writer.wait_commit()
+        print("%s: %.2f s without a commit" % (change, s.writer.longest(began)))
+    s.c.haven("maintenance", "group", GROUP, "off")
+    s.sh("alpha", "systemctl restart UNIT")
+    s.check()
+    assert s.sh("alpha", "pgrep -xf '/usr/bin/sleep 3600'") == application
+    assert events(s).count("no longer in sync") == dropped and s.data_files() == files, events(s)
+    assert not s.writer.has_met_read_only_server()
+    with lab.replication_held(s.c.machine("alpha")):
+        s.c.power_cut("alpha")
+    s.writer.wait_commit(timeout=120)
+    s.c.power_on("alpha")
+    s.check()
+
+
+@every_engine
+def test_restart_with_an_invalid_configuration_is_refused(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    for name in "beta", "alpha", "alpha":
+        running = s.servers(name)
+        s.configure(name, "no_such_option = 1")
+        assert not succeeds(s, name, "systemctl restart UNIT")
+        assert s.servers(name) == running and s.sh(name, "systemctl is-active UNIT") == "active"
+        wait_for(lambda: re.search("canceled the restart.*no_such_option", s.sh(name, "journalctl -u UNIT")), 30, "the reason", 0.2)
+    s.sh("beta", "systemctl stop UNIT")
+    assert not succeeds(s, "beta", "systemctl start UNIT")
+    for name in "beta", "alpha":
+        s.configure(name, "")
+        s.sh(name, "systemctl restart UNIT")
+    s.check()
+
+
+@debian_engines
+def test_replica_takes_over_from_a_primary_that_does_not_return(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    files = s.data_files()
+    s.c.haven("maintenance", "on")
+    s.configure("alpha", FAILS_LATE[engine])
+    assert not succeeds(s, "alpha", "systemctl restart UNIT")
+    assert health.wait_problem(s.c, "data-server-failing", node="alpha")["severity"] == "service-down"
+    s.configure("alpha", SLOW_SHUTDOWN if engine == "postgresql" else "")
+    s.sh("alpha", "systemctl start UNIT\n" + s.write_once)
+    s.c.haven("maintenance", "off")
+
+    s.configure("alpha", FAILS_LATE[engine])
+    assert not succeeds(s, "alpha", "systemctl restart UNIT")
+    s.c.wait_group(GROUP, "beta")
+    s.writer.wait_commit()
+    s.configure("alpha", "")
+    s.check()
+    assert s.data_files() == files, "a node has taken a full copy"
+    assert not s.writer.has_met_read_only_server()
+
+
+@every_engine
+def test_stopped_unit_stays_stopped(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    files = s.data_files()
+    s.sh("alpha", "systemctl stop UNIT")
+    s.c.wait_group(GROUP, "beta")
+    s.writer.wait_commit()
+    s.sh("alpha", "haven restart")
+    assert "systemctl start " + s.unit in health.wait_problem(s.c, "data-server-failing", node="alpha")["cause"]
+    assert not s.servers("alpha")
+
+    s.sh("beta", "systemctl stop UNIT")  # the last server
+    quiet_for(3)
+    assert not s.servers("beta") and s.c.machine("beta").holds(s.c.address)
+    s.sh("beta", "systemctl start UNIT\n" + s.write_once)
+    s.sh("alpha", "systemctl start UNIT")
+    s.wait_redundant()
+    s.c.haven("move", GROUP, "alpha")
+    s.sh("alpha", "systemctl mask --now UNIT")
+    s.c.wait_group(GROUP, "beta")
+    s.sh("alpha", "systemctl unmask UNIT; systemctl start UNIT")
+    s.check()
+    assert s.data_files() == files and "group-failed" not in events(s), events(s)
+
+
+@every_engine
+def test_primary_does_not_return_with_restored_data(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    data = "/var/lib/postgresql/*/main" if engine == "postgresql" else "/var/lib/mysql"
+    s.c.haven("maintenance", "on")
+    s.sh("alpha", "systemctl stop UNIT; cp -a %s /var/cold; systemctl start UNIT" % data)
+    s.writer.wait_commit()
+    s.sh("alpha", "systemctl stop UNIT; cd %s; find -mindepth 1 -delete; cp -a /var/cold/. .; systemctl start --no-block UNIT" % data)
+    wait_for(lambda: "cannot continue as the primary" in events(s), 60, "haven notices the old data", 0.3)
+    s.c.haven("maintenance", "off")
+    s.c.wait_group(GROUP, "beta", timeout=120)
+    s.check()
+
+
+@debian_engines
+def test_confined_unit_starts_at_boot_before_a_unit_that_requires_it(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    paths = "/var/lib/postgresql /var/log/postgresql /run/postgresql" if engine == "postgresql" else "/var/lib/mysql /run/mysqld"
+    query = "/usr/bin/psql -U postgres -c" if engine == "postgresql" else "/usr/bin/mariadb -e"
+    server = s.c.server["beta"]
+    server.write("etc/systemd/system/%s.d/confined.conf" % s.unit,
+                 "[Service]\nProtectSystem=strict\nPrivateTmp=true\nReadWritePaths=%s\n" % paths)
+    server.write("etc/systemd/system/report.service", (
+        "[Unit]\nRequires={0}\nAfter={0}\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart={1} 'select 1'\n"
+        "[Install]\nWantedBy=multi-user.target\n").format(s.unit, query))
+    s.sh("beta", "systemctl enable report")
+    s.c.shut_down("beta", timeout=120)
+    s.c.power_on("beta")
+    s.wait_redundant()
+    wait_for(lambda: s.sh("beta", "systemctl is-active report", check=False) == "active", 30, lambda: s.sh("beta", "journalctl"), 0.3)
+    s.c.haven("move", GROUP, "beta")
+    s.check()
+
+
+def test_unit_is_identified_by_its_data_directory(lab, servers):
+    """The first unit has the name that the directory suggests, and runs another server."""
+    s = Site(lab, servers, "postgresql")
+    root = "/var/lib/pgsql/%s/" % PG_VERSION
+    for name in "beta", "alpha":
+        for unit, data in (PG_VERSION, "data"), ("second", "shop"):
+            s.c.server[name].write("etc/systemd/system/postgresql-%s.service" % unit,
+                                   "[Service]\nUser=postgres\nEnvironment=PGDATA=%s\nExecStart=/bin/sleep 3600\n" % (root + data))
+        s.sh(name, """systemctl stop havend; install -d -o postgres {0} {0}data; mv /var/lib/postgresql/*/main {0}shop
+            cp -a /etc/postgresql/*/main/* {0}shop; sed -i /^data_directory/d {0}shop/postgresql.conf
+            sed -i 's,/var/lib/postgresql/[0-9]*/main,{0}shop,' /etc/haven/haven.conf
+            systemctl daemon-reload; systemctl start postgresql-{1}""".format(root, PG_VERSION))
+    for name in s.c.nodes:
+        s.sh(name, "systemctl start havend")
+    s.unit = "postgresql-second.service"
+    s.check()
+    assert "haven" not in s.sh("alpha", "systemctl cat postgresql-%s" % PG_VERSION)
