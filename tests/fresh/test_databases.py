@@ -2,6 +2,7 @@
 haven is there loses no acknowledged row, and needs no haven command."""
 import collections
 import json
+import re
 
 import pytest
 
@@ -27,7 +28,7 @@ COMMANDS = [*("systemctl %s {unit}" % verb for verb in ("start", "reload", "rest
             *("service {umbrella} " + verb for verb in ("status", "start", "reload", "force-reload", "restart", "stop")),
             "NEEDRESTART_MODE=a apt-get install -y --reinstall {package}"]
 EXTRA_GAP_MAX = 1.0
-Outcome = collections.namedtuple("Outcome", "status gap runs")
+Outcome = collections.namedtuple("Outcome", "status gap runs refused")
 
 
 class PostgreSQL:
@@ -176,12 +177,16 @@ def add_single_server(site, debian):
     return single, databases.Writer(site.writer.machine, engine.name, "192.168.0.3", interval=0.02, clients=2, **engine.client)
 
 
+def count_refusals(node, engine):
+    return len(re.findall("canceled the restart.*no_such_option", node.sh("journalctl -u " + engine.unit).stdout))
+
+
 def observe(site, node, writer, command, is_invalid):
     """Runs the command, and then brings the server back as an administrator would."""
     engine = site.engine
     node.sh("systemctl reset-failed; " + (engine.invalid if is_invalid else "true"))
     writer.wait_commit(timeout=120)
-    began = now()
+    refusals, began = count_refusals(node, engine), now()
     status = node.sh(command, check=False, timeout=900).returncode
     # A stop of postgresql.service does not wait for the instances.
     wait_for(lambda: not node.sh("systemctl show -P Job " + engine.unit).stdout.strip(), 120, site.story, 0.1)
@@ -191,7 +196,7 @@ def observe(site, node, writer, command, is_invalid):
     writer.wait_commit(timeout=120)
     if node in site.nodes:
         site.wait_redundant()
-    return Outcome(status, round(writer.longest(began), 2), runs)
+    return Outcome(status, round(writer.longest(began), 2), runs, count_refusals(node, engine) > refusals)
 
 
 def test_commands_behave_as_on_one_server(site, debian):
@@ -212,8 +217,7 @@ def test_commands_behave_as_on_one_server(site, debian):
                     seen = observe(site, node, site.writer, command, configuration == "invalid")
                     row = "%s, %s, %s: %s; without haven: %s" % (configuration, command, ("replica", "primary")[role], seen, alone)
                     print(row, flush=True)
-                    may_refuse = configuration == "invalid" and not command.endswith(("stop", "stop " + engine.unit))
-                    if seen.status != alone.status or (seen.runs != alone.runs and not (seen.runs and may_refuse)):
+                    if (seen.status, seen.runs) != ((1, True) if seen.refused else (alone.status, alone.runs)):
                         faults.append(row)
                     if seen.gap <= alone.gap + EXTRA_GAP_MAX:
                         break

@@ -13,6 +13,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -296,10 +297,11 @@ void data_unit_respond(struct data_context *d)
                 answer(d, "", 1);
 }
 
-/* systemd continues a start or a restart by itself. An order would only delay the server. */
-static bool is_systemd_starting(const struct data_context *d)
+/* An order would only delay a start that systemd continues by itself, or undo a stop whose request is still unread. */
+static bool is_systemd_at_work(const struct data_context *d)
 {
-        return d->unit_request != DATA_UNIT_IDLE || data_now_ms() < unit.expected_until;
+        return d->unit_request != DATA_UNIT_IDLE || data_now_ms() < unit.expected_until ||
+               poll(&(struct pollfd){.fd = unit.listener, .events = POLLIN}, 1, 0) == 1;
 }
 
 enum data_step_result data_server_await_unit(struct data_context *d)
@@ -317,7 +319,7 @@ enum data_step_result data_server_await_unit(struct data_context *d)
                 text[strcspn(text, "\n")] = '\0';
                 return data_fail_step(d, "cannot start %s: %s (see 'journalctl -u %s')", unit.name, text,
                                       unit.name);
-        } else if (unit.ordered_at == 0 && !is_systemd_starting(d)) {
+        } else if (unit.ordered_at == 0 && !is_systemd_at_work(d)) {
                 unit.has_run = false;
                 unit.ordered_at = data_now_ms();
                 (void)send(unit.control, &(char){UNIT_START}, 1, MSG_NOSIGNAL);

@@ -19,7 +19,7 @@ struct job {
 
 static void list_jobs(char *unit)
 {
-        (void)SYSTEMCTL("list-jobs", "--no-legend", "--full", unit, "havend.service");
+        (void)SYSTEMCTL("list-jobs", "--no-legend", "--full", unit, "havend.service", UNIT_OF_ALL_CLUSTERS);
 }
 
 /* Searches the output of list_jobs(). */
@@ -40,15 +40,17 @@ int unit_announce(char *unit, bool (*is_refused)(const char *word))
         /* At a shutdown, havend must stop the group's services before the server. */
         for (list_jobs(unit); strcmp(find_job("havend.service").type, "stop") == 0; list_jobs(unit))
                 usleep(HAVEND_POLL_US);
-        struct job job = find_job(unit);
+        struct job job = find_job(unit), parent = find_job(UNIT_OF_ALL_CLUSTERS);
 
         if (strcmp(job.type, "stop") == 0) {
                 (void)is_refused("stopping");
                 if (S_ISLNK(unit_file_mode(unit))) /* A masked unit has no ExecStop=. */
                         (void)is_refused("stop");
-        } else if (text_ends_with(job.type, "restart") && is_refused("restarting") &&
-                   !SYSTEMCTL("cancel", job.id)) {
-                warnx("cannot cancel the restart of %s: %s", unit, unit_output);
+        } else if (text_ends_with(job.type, "restart") && is_refused("restarting")) {
+                bool has_parent = strchr(unit, '@') != NULL && text_ends_with(parent.type, "restart");
+
+                if (!SYSTEMCTL("cancel", job.id, has_parent ? parent.id : NULL))
+                        warnx("cannot cancel the restart of %s: %s", unit, unit_output);
         }
         return EXIT_SUCCESS;
 }

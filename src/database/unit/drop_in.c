@@ -79,6 +79,7 @@ static bool write_file(const char *path, const char *text, bool *changed)
         return r == 0;
 }
 
+/* A stop of Debian's postgresql.service must not return while a start could still replace the job of the instance. */
 static bool write_companion(const struct drop_in *d, const char *companion, bool *changed)
 {
         char text[2 * PATH_MAX];
@@ -86,11 +87,12 @@ static bool write_companion(const struct drop_in *d, const char *companion, bool
         text_format(
                 text, sizeof(text),
                 DROP_IN_HEADER
-                "[Unit]\nDescription=Announces a stop or restart of %s to haven\nPartOf=%s\nAfter=%s\n"
+                "[Unit]\nDescription=Announces a stop or restart of %s to haven\nPartOf=%s\nAfter=%s%s\n"
                 "DefaultDependencies=no\nConflicts=shutdown.target\nBefore=shutdown.target\nStartLimitIntervalSec=0\n"
                 "[Service]\nType=oneshot\nRemainAfterExit=yes\nTimeoutStopSec=1h\n"
                 "LogExtraFields=OBJECT_SYSTEMD_UNIT=%s\nExecStop=-%s/haven-unit announce %s %s %s\n",
-                d->unit, d->unit, d->unit, d->unit, program_directory(), d->name, d->user, d->unit);
+                d->unit, d->unit, d->unit, strchr(d->unit, '@') ? " " UNIT_OF_ALL_CLUSTERS : "", d->unit,
+                program_directory(), d->name, d->user, d->unit);
         return write_file(PATH_FORMAT(DROP_IN_ROOT "/%s", companion), text, changed);
 }
 

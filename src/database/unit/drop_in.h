@@ -9,6 +9,8 @@
 #define SYSTEMCTL(...)                                                                                       \
         unit_run_systemctl((char *[]){"/usr/bin/env", "systemctl", __VA_ARGS__, NULL}, span_s(60))
 
+#define UNIT_OF_ALL_CLUSTERS "postgresql.service" /* Debian's instances are part of this unit. */
+
 struct drop_in {
         char unit[UNIT_NAME_SIZE];
         char name[UNIT_NAME_SIZE]; /* GROUP.RESOURCE */

@@ -57,10 +57,10 @@ def test_restarted_primary_returns_and_its_group_keeps_running(lab, servers, eng
 @every_engine
 def test_restart_with_an_invalid_configuration_is_refused(lab, servers, engine):
     s = Site(lab, servers, engine)
-    for name in "beta", "alpha", "alpha":
+    for name, unit in ("beta", "UNIT"), ("alpha", "UNIT"), ("alpha", engine):
         running = s.servers(name)
         s.configure(name, "no_such_option = 1")
-        assert not succeeds(s, name, "systemctl restart UNIT")
+        assert not succeeds(s, name, "systemctl restart " + unit)
         assert s.servers(name) == running and s.sh(name, "systemctl is-active UNIT") == "active"
         wait_for(lambda: re.search("canceled the restart.*no_such_option", s.sh(name, "journalctl -u UNIT")), 30, "the reason", 0.2)
     s.sh("beta", "systemctl stop UNIT")
