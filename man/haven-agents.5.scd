@@ -231,7 +231,8 @@ An agent reports its result through its exit status:
 
 After three failed stops, haven kills the processes that the agent started, and asks the agent whether the resource has stopped. Unless it
 has, the group is blocked; see *on-stop-failure* in *haven-groups*(5). Processes that remain after a successful stop are killed after two
-seconds.
+seconds. That includes a server that the agent starts through *su*: when the action ends, haven moves the server from its login session to the
+resource's cgroup.
 
 An error does not mean that the resource is stopped. The exception is a node on which haven has never started or found the resource, if the
 agent is not installed, or *monitor* exits with 5, or *monitor* exits with 2 to 6 and *stop* with 2, 5 or 6.

@@ -420,7 +420,15 @@ crashing after 10s is reported as *resource-failed*, and haven adds no restarts 
 A package that stops the unit has as long to start it. haven enables the unit meanwhile, because Debian's packages start no disabled unit.
 If the package leaves the unit stopped, haven starts it. Starts by haven do not count toward the unit's StartLimitBurst=.
 
-haven reports a unit that someone starts on another node. With *exclusive = data*, it also stops the unit there, except in maintenance mode,
+A unit has stopped when its processes are gone. If some remain after systemd's stop, as with an init script or KillMode=process, haven sends
+them SIGTERM after 1s, and kills them after *stop-timeout*.
+
+An active unit has failed when its last process exits, if the unit has Type=forking. So has an init script or a unit with Type=oneshot whose
+processes had run for *start-timeout*. Earlier, they might be a part of the start, so an init script has failed only if its action _status_
+fails. These rules require cgroup version 2.
+
+haven reports a unit that someone starts on another node as a second owner.
+With *exclusive = data*, it also stops the unit there, except in maintenance mode,
 and until then no other node starts that unit or the resources after it.
 
 *resumable* = *yes*|*no*

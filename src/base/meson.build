@@ -1,6 +1,6 @@
 base_sources = files(
   'array.c', 'bytes.c', 'cleanup.c', 'directory.c', 'duration.c', 'file.c', 'instant.c', 'io.c', 'log.c', 'parse.c', 'path.c',
-  'text.c', 'net/ip.c', 'net/socket.c', 'system/liveness.c')
+  'text.c', 'net/ip.c', 'net/socket.c', 'system/cgroup_tree.c', 'system/liveness.c')
 # A program links libuv or jansson only if it uses handle.c or json.c, and must then list that dependency itself.
 base_headers = [uv.partial_dependency(compile_args: true, includes: true), jansson.partial_dependency(compile_args: true, includes: true)]
 # libsystemd is not linked. system/libsystemd.c loads it when it is needed.

@@ -34,3 +34,13 @@ bool proc_is_package_manager_running(void)
                         return true;
         return false;
 }
+
+char proc_read_state(pid_t pid, pid_t *ret_parent)
+{
+        char text[512], state;
+
+        if (file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) <= 0)
+                return 0;
+        const char *end = strrchr(text, ')');
+        return end && sscanf(end, ") %c %d", &state, ret_parent) == 2 ? state : 0;
+}

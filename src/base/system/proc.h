@@ -12,5 +12,8 @@ pid_t proc_next_pid(DIR *proc);
 /* Reads the command name of a process. Returns false and stores "" if the name cannot be read. */
 bool proc_read_name(pid_t pid, char *name, size_t size);
 
+/* Returns the state letter of a process or thread, or 0 if it does not exist. */
+char proc_read_state(pid_t pid, pid_t *ret_parent);
+
 /* Returns whether packages are being installed. apt runs dpkg several times, with pauses in between. */
 bool proc_is_package_manager_running(void);

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/cgroup_tree.h"
 #include "base/system/mount_table.h"
 #include "base/text.h"
 #include "state/paths.h"
@@ -121,22 +122,6 @@ bool cgroup_is_database_process(const char *path, pid_t pid)
                strstr(own, PATH_FORMAT("%s" CGROUP_DATABASE_SUFFIX "/", name));
 }
 
-/* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
- * is forked in the meantime survives unless this function is called again. Such kernels offer no way to avoid
- * this race. */
-static int kill_each_process(const char *dir)
-{
-        char line[32];
-
-        auto_fclose FILE *procs = file_open_stream(PATH_FORMAT("%s/cgroup.procs", dir));
-        while (procs && fgets(line, sizeof(line), procs)) {
-                long pid = strtol(line, NULL, 10);
-                if (pid > 1)
-                        kill((pid_t)pid, SIGKILL);
-        }
-        return 0;
-}
-
 /* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or
  * 0. */
 static int for_each_directory(const char *path, int (*visit)(const char *dir))
@@ -170,7 +155,8 @@ int cgroup_kill(const char *path)
 
         if (error != -ENOENT || access(path, F_OK) == -1)
                 return error;
-        return for_each_directory(path, kill_each_process);
+        cgroup_tree_signal(path, SIGKILL); /* Kernels before 5.14 have no cgroup.kill. */
+        return 0;
 }
 
 /* A cgroup cannot be removed while it has processes, and killed processes take a moment to leave it. This

@@ -14,3 +14,9 @@ resource = declare_dependency(link_with: resource_lib, include_directories: inc,
 helpers += {'haven-guard': {
   'sources': files('../types/process/guard_main.c'),
 }}
+
+# Keeps the servers that a script or an agent starts through su in the resource's cgroup.
+helpers += {'haven-follow': {
+  'sources': files('exec/follow_main.c'),
+  'dependencies': [base],
+}}

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "cluster/placement/placement.h"
 #include "config/resource/replicas.h"
+#include "config/resource_type.h"
 #include "daemon/core/group/maintenance.h"
 #include "resource/types/database/database.h"
 
@@ -341,7 +342,12 @@ static void raise_resource_problems(const struct core *core, int group, const st
                 struct problem *p = problem_raise(
                         &about, stray ? &problem_resource_outside_haven : &problem_resource_failed,
                         "%s %s on %s%s%s%s", about.object, stray ? "is running" : "has failed", to->node,
-                        stray ? ", although its group is not active there" : "", text[0] ? ": " : "", text);
+                        !stray ? ""
+                        : g->resource[i].warm || g->everywhere ||
+                                        !resource_type_of(&g->resource[i])->runs_user_program
+                                ? ", although its group is not active there"
+                                : " as a second owner, although its group is not active there",
+                        text[0] ? ": " : "", text);
                 if (!stray && resource_kind_is_database(g->resource[i].kind) &&
                     engine_in_maintenance(core->engine, group))
                         set_remedy_for_database_in_maintenance(core, group, p);

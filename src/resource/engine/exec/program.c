@@ -2,10 +2,12 @@
  * retries and escalation to SIGKILL. */
 #include "resource/engine/exec/program.h"
 
+#include "base/cleanup.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -54,9 +56,32 @@ int program_exit_code(const struct action_result *result)
 
 static void on_action_done(void *user, const struct action_result *result);
 
+/* pam_systemd opens sessions only if that directory exists. */
+static bool might_lose_servers(const struct program_resource *p, const struct action_request *want)
+{
+        return p->follower[0] && want->cgroup[0] &&
+               (p->step == PROGRAM_STARTING || p->step == PROGRAM_ADJUSTING) &&
+               access("/run/systemd/seats", F_OK) == 0;
+}
+
 int program_spawn_action(struct program_resource *p, const struct action_request *want)
 {
-        return action_run(p->r.context->setup.loop, want, on_action_done, p, &p->action);
+        struct action_request request = *want;
+        auto_free char **argv = NULL;
+        size_t count = 0;
+
+        if (might_lose_servers(p, want)) {
+                while (want->argv[count])
+                        count++;
+                argv = calloc(count + 3, sizeof(*argv));
+                if (!argv)
+                        return -ENOMEM;
+                argv[0] = p->follower;
+                argv[1] = p->cgroup;
+                memcpy(argv + 2, want->argv, count * sizeof(*argv));
+                request.argv = argv;
+        }
+        return action_run(p->r.context->setup.loop, &request, on_action_done, p, &p->action);
 }
 
 int program_run_action(struct program_resource *p, enum program_step step, enum program_action action)
@@ -442,6 +467,9 @@ int program_init(struct program_resource *p, const struct program_ops *how)
         const struct engine_setup *setup = &p->r.context->setup;
 
         p->ops = how;
+        if (!resource_type_of(&p->r.config)->runs_user_program ||
+            !program_find_helper(setup, "haven-follow", p->follower))
+                p->follower[0] = '\0';
         resource_cgroup_path(setup->cgroup_root, p->r.group, p->r.config.name, p->cgroup);
         p->delay_timer = loop_timer_new(setup->loop, on_delay_timer, p);
         return p->delay_timer ? 0 : -ENOMEM;

@@ -94,6 +94,8 @@ struct program_resource {
         bool start_timed_out;
         bool killed; /* This stop has escalated to SIGKILL. */
         char cgroup[CGROUP_PATH_SIZE];
+        char follower
+                [PROGRAM_PATH_SIZE]; /* The path of haven-follow, or "" if the resource does not use it. */
 };
 
 /* Finds one of haven's helper programs, which are installed next to haven-guard. Returns false if it is

@@ -38,17 +38,6 @@ struct observation {
         bool is_incomplete; /* Some sockets have an unknown owner. */
 };
 
-/* Returns the state letter of a process, or 0 if the process does not exist. */
-static char read_state(pid_t pid, pid_t *ret_parent)
-{
-        char text[512], state;
-
-        if (file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) <= 0)
-                return 0;
-        const char *end = strrchr(text, ')');
-        return end && sscanf(end, ") %c %d", &state, ret_parent) == 2 ? state : 0;
-}
-
 /* Only version 2 and the named hierarchy of version 1 are certain to follow systemd's units. */
 static bool is_in_control_group(const char *memberships, const char *control_group)
 {
@@ -72,7 +61,7 @@ static int find_program(const struct hang_question *q, pid_t pid, pid_t parent)
                 for (int i = 0; i < q->count; i++)
                         if (q->program[i].guard == parent)
                                 return i;
-                if (!read_state(parent, &parent))
+                if (!proc_read_state(parent, &parent))
                         break;
         }
         if (file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), memberships, sizeof(memberships)) > 0)
@@ -120,7 +109,7 @@ static void observe_processes(const struct hang_question *q, struct observation 
         auto_closedir DIR *proc = opendir("/proc");
 
         for (pid_t pid, parent; (pid = proc_next_pid(proc));) {
-                char state = read_state(pid, &parent);
+                char state = proc_read_state(pid, &parent);
                 int program = state && state != 'Z' ? find_program(q, pid, parent) : HANG_NOBODY;
                 if (program == HANG_NOBODY)
                         continue;

@@ -8,21 +8,19 @@
  * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
  * come back, and has recovered once it stays up for a while. An operator's restart also gets `stop-timeout`, and
  * excuses the group's health checks. So does a package that stops the unit and starts it later. */
+#include "resource/types/service/service.h"
+
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/duration.h"
 #include "base/parse.h"
 #include "base/path.h"
-#include "base/problem/readiness.h"
 #include "base/problem/types.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/hang/diagnosis.h"
 #include "resource/engine/prerequisites.h"
-#include "resource/engine/resource_ops.h"
-#include "resource/types/service/systemd_bus.h"
-#include "resource/types/service/unit_command.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,44 +29,6 @@
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
-
-#define JOB_PATH_SIZE 96
-
-struct service_resource {
-        struct resource r;
-        struct systemd_unit *unit;
-        struct loop_timer *retry_timer; /* Repeats the pending state query or command to systemd. */
-        /* The last command that was sent to systemd during the current start or stop. */
-        enum systemd_command last_command;
-        bool command_sent;       /* `last_command` is valid. */
-        bool command_answered;   /* systemd has responded to `last_command`. */
-        char job[JOB_PATH_SIZE]; /* The path of systemd's job for `last_command`; "" if unknown. */
-        char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
-        /* Since when the systemd unit of a started resource has been down or unstable; 0 if it is healthy. */
-        instant unstable_since;
-        bool up; /* The systemd unit was active at the last query. Used only while `unstable_since` is set. */
-        bool stopped_externally; /* The systemd unit was stopped outside haven, and no job is starting it. */
-        bool awaits_package;     /* That stop happened during the installation of packages. */
-        bool frozen_externally;  /* The unit was frozen outside haven when it was last seen not up. */
-        /* The descriptor of the file whose lock keeps the unit running at system shutdown
-         * (systemd_unit_delay_shutdown()), or -1. */
-        int shutdown_lock_fd;
-        /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
-        bool external_job_seen;
-        bool crashed; /* systemd has restarted the unit by itself (Restart=) since the unit was last stable. */
-        bool running; /* At the last query, the unit was a service with a running process. */
-        /* At the last query, the unit had died while it was frozen, and systemd refused every job for it. */
-        bool stuck;
-        uint64_t active_since; /* From the last query before haven froze the unit. */
-        bool freezer_busy;     /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
-        bool frozen;           /* haven has frozen the systemd unit, so the next start only thaws it. */
-        bool exited;           /* At the last query, the unit was active although its process had exited. */
-        bool timed_out;        /* See struct systemd_unit_state; from the last query. */
-        const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
-        struct readiness_check readiness;
-        struct unit_command command; /* The unit's command, as systemd last reported it. */
-        struct prerequisites *prerequisites;
-};
 
 static inline struct service_resource *as_service_resource(struct resource *r)
 {
@@ -79,7 +39,6 @@ static inline struct service_resource *as_service_resource(struct resource *r)
 /* The delay before a request is repeated while systemd is not on the bus. systemd is typically unreachable
  * for a third of a second when it reexecutes itself. */
 #define REQUEST_RETRY_DELAY        span_ms(250)
-#define STATE_POLL_INTERVAL        span_s(1)
 #define REQUIRED_STABLE_UPTIME_MAX span_s(10)
 /* How long to wait before reporting a failure when the unit was stopped outside haven. One command
  * might stop the unit and havend together, which is not a failure. The delay gives havend time to begin stopping
@@ -285,6 +244,7 @@ static void reset_operation_state(struct service_resource *s)
 {
         set_awaits_package(s, false);
         loop_timer_cancel(s->retry_timer);
+        unit_processes_cancel(&s->processes);
         s->command_sent = s->stopped_externally = s->external_job_seen = false;
         s->crashed = s->r.keeps_crashing = false;
         s->r.external_restart_end = INSTANT_LONG_AGO;
@@ -435,7 +395,7 @@ static void handle_unit_state_while_starting(struct service_resource *s,
                         send_unit_command(s, SYSTEMD_THAW);
         } else if (is_unit_up(state)) {
                 acquire_shutdown_lock(s);
-                systemd_unit_query_load_state(s->unit); /* for `has_watchdog` and `control_group` */
+                systemd_unit_query_load_state(s->unit); /* for `has_watchdog` */
                 resource_report(r, RESOURCE_EV_STARTED, "%s", "");
         } else if (is_unit_down(state)) {
                 resource_report(
@@ -461,6 +421,8 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
 
         if (s->stuck)
                 report_stuck_unit(s, RESOURCE_EV_STOPPED);
+        else if (is_unit_down(state) && s->processes.exist)
+                unit_processes_stop_leftovers(s);
         else if (is_unit_down(state))
                 resource_report(r, RESOURCE_EV_STOPPED, "%s",
                                 s->command_sent && s->last_command == SYSTEMD_KILL
@@ -580,11 +542,16 @@ static void handle_unit_state_while_stopped(struct service_resource *s,
 {
         struct resource *r = &s->r;
         bool runs = !s->stuck && (is_unit_up(state) || !strcmp(state->active, "activating"));
+        bool has_leftovers = !s->stuck && is_unit_down(state) && s->processes.exist;
 
-        if (r->stray && (is_unit_down(state) || s->stuck))
+        if (r->stray && !has_leftovers && (is_unit_down(state) || s->stuck))
                 resource_report(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.service.unit, state->active);
-        else if (!r->stray && runs)
+        else if (!r->stray && (runs || has_leftovers))
                 resource_report(r, RESOURCE_EV_STRAY, "%s is %s", r->config.service.unit, state->active);
+        if (r->stray && has_leftovers)
+                text_format(r->text, sizeof(r->text),
+                            "%s is %s, but still has processes; end them with 'systemctl kill %s'",
+                            r->config.service.unit, state->active, r->config.service.unit);
 }
 
 /* A unit that systemd stops or refuses to start during a shutdown has not failed. If the machine is shutting down,
@@ -608,6 +575,7 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
         s->running = !strcmp(state->sub, "running");
         s->exited = !strcmp(state->sub, "exited");
         s->stuck = is_unit_stuck(s, state);
+        unit_processes_update(s, state);
         if (state->timed_out && !s->timed_out && r->state == RESOURCE_STOPPING && s->command_sent &&
             s->last_command == SYSTEMD_STOP)
                 resource_report_kill(r, NULL, "it did not stop within the TimeoutStopSec= of its unit");
@@ -623,7 +591,10 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
         s->active_since = state->active_since;
         switch (r->state) {
         case RESOURCE_STARTING: handle_unit_state_while_starting(s, state); break;
-        case RESOURCE_STARTED: handle_unit_state_while_started(s, state); break;
+        case RESOURCE_STARTED:
+                handle_unit_state_while_started(s, state);
+                unit_processes_check_daemon(s);
+                break;
         case RESOURCE_STOPPING: handle_unit_state_while_stopping(s, state); break;
         case RESOURCE_STOPPED: handle_unit_state_while_stopped(s, state); break;
         case RESOURCE_PROBING:
@@ -632,10 +603,12 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
                 } else if (is_unit_up(state)) {
                         acquire_shutdown_lock(s);
                         resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
+                        unit_processes_check_daemon(s);
                 } else {
-                        resource_report(
-                                r, is_unit_down(state) ? RESOURCE_EV_FOUND_STOPPED : RESOURCE_EV_PROBE_FAILED,
-                                "%s is %s", r->config.service.unit, state->active);
+                        resource_report(r,
+                                        is_unit_down(state) && !s->processes.exist ? RESOURCE_EV_FOUND_STOPPED
+                                                                                   : RESOURCE_EV_PROBE_FAILED,
+                                        "%s is %s", r->config.service.unit, state->active);
                 }
                 break;
         case RESOURCE_UNKNOWN:
@@ -858,7 +831,7 @@ static bool service_resource_on_timeout(struct resource *r)
 static void service_resource_get_processes(const struct resource *r, struct program_processes *ret_processes)
 {
         text_copy(ret_processes->control_group, sizeof(ret_processes->control_group),
-                  ((const struct service_resource *)r)->command.control_group);
+                  ((const struct service_resource *)r)->processes.control_group);
 }
 
 static int service_resource_init(struct resource *r)
@@ -882,6 +855,7 @@ static int service_resource_init(struct resource *r)
 static void service_resource_destroy(struct resource *r)
 {
         cleanup_close(&as_service_resource(r)->shutdown_lock_fd);
+        unit_processes_cancel(&as_service_resource(r)->processes);
         loop_timer_free(as_service_resource(r)->retry_timer);
         systemd_unit_free(as_service_resource(r)->unit);
         prerequisites_free(as_service_resource(r)->prerequisites);

@@ -59,9 +59,9 @@ struct systemd_unit {
         const struct systemd_unit_callbacks *events;
         void *user;
         sd_bus_slot *property_match;
-        /* A query of the state consists of four requests, which systemd answers in this order. The first three
+        /* A query of the state consists of five requests, which systemd answers in this order. The first four
          * replies are collected in `state`. */
-        sd_bus_slot *freezer_query, *timestamp_query, *result_query, *state_query;
+        sd_bus_slot *freezer_query, *timestamp_query, *result_query, *cgroup_query, *state_query;
         struct systemd_unit_state state;
         bool query_again; /* Another query was requested while one was in progress. */
         sd_bus_slot *load_query, *dependents_query;
@@ -87,6 +87,7 @@ static void release_slots(struct systemd_unit *u)
         u->freezer_query = u->b->lib.sd_bus_slot_unref(u->freezer_query);
         u->timestamp_query = u->b->lib.sd_bus_slot_unref(u->timestamp_query);
         u->result_query = u->b->lib.sd_bus_slot_unref(u->result_query);
+        u->cgroup_query = u->b->lib.sd_bus_slot_unref(u->cgroup_query);
         u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
         u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
         u->dependents_query = u->b->lib.sd_bus_slot_unref(u->dependents_query);
@@ -477,6 +478,16 @@ static int on_result_reply(sd_bus_message *m, void *user, sd_bus_error *ret_erro
         return 0;
 }
 
+static int on_cgroup_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const char *path;
+
+        if (!u->b->lib.sd_bus_message_get_error(m) && u->b->lib.sd_bus_message_read(m, "v", "s", &path) > 0)
+                text_copy(u->state.control_group, sizeof(u->state.control_group), path);
+        return 0;
+}
+
 static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct systemd_unit *u = user;
@@ -650,6 +661,8 @@ int systemd_unit_query_state(struct systemd_unit *u)
                                    on_timestamp_reply);
         if (r >= 0)
                 r = query_property(u, &u->result_query, SERVICE_INTERFACE, "Result", on_result_reply);
+        if (r >= 0)
+                r = query_property(u, &u->cgroup_query, SERVICE_INTERFACE, "ControlGroup", on_cgroup_reply);
         if (r >= 0)
                 r = CALL_MANAGER(b, &u->state_query, "ListUnitsByNames", on_state_reply, u, "as", 1, u->name);
         return handle_send_result(b, r);

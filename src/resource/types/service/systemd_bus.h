@@ -36,6 +36,7 @@ struct systemd_unit_state {
         bool timed_out; /* The Result of a service says that systemd has ended a start or stop by force. */
         /* ActiveEnterTimestampMonotonic, which changes whenever the unit is restarted. */
         uint64_t active_since;
+        char control_group[512]; /* As in /proc/PID/cgroup; "" unless the unit is a service with a cgroup. */
 };
 
 enum systemd_error {

@@ -12,7 +12,7 @@ struct property_parser {
         sd_bus_message *m;
         struct unit_command *command;
         bool has_own_root, has_own_paths, has_dynamic_user;
-        bool has_can_freeze, can_freeze, is_oneshot;
+        bool has_can_freeze, can_freeze;
 };
 
 /* The read_*() functions below parse the properties in the table `properties`. When one is called, the
@@ -111,7 +111,8 @@ static int read_service_type(struct property_parser *p)
         const char *type = "";
         int r = p->lib->sd_bus_message_read(p->m, "s", &type);
 
-        p->is_oneshot = strcmp(type, "oneshot") == 0;
+        p->command->is_oneshot = strcmp(type, "oneshot") == 0;
+        p->command->is_forking = strcmp(type, "forking") == 0;
         return r;
 }
 
@@ -124,12 +125,13 @@ static int read_watchdog(struct property_parser *p)
         return r;
 }
 
-static int read_control_group(struct property_parser *p)
+static int read_source_path(struct property_parser *p)
 {
         const char *path = "";
         int r = p->lib->sd_bus_message_read(p->m, "s", &path);
 
-        text_copy(p->command->control_group, sizeof(p->command->control_group), path);
+        if (strstr(path, "/init.d/"))
+                text_copy(p->command->init_script, sizeof(p->command->init_script), path);
         return r;
 }
 
@@ -139,7 +141,7 @@ static const char *find_freeze_blocker(const struct property_parser *p)
                 return "freezing a unit requires systemd 246 or later";
         if (!p->can_freeze)
                 return "systemd cannot freeze a unit of this type";
-        return p->is_oneshot ? "the unit has Type=oneshot, and thus no running process" : NULL;
+        return p->command->is_oneshot ? "the unit has Type=oneshot, and thus no running process" : NULL;
 }
 
 static const struct property {
@@ -154,7 +156,7 @@ static const struct property {
         {"CanFreeze", "b", read_can_freeze},
         {"Type", "s", read_service_type},
         {"WatchdogUSec", "t", read_watchdog},
-        {"ControlGroup", "s", read_control_group},
+        {"SourcePath", "s", read_source_path},
         {"User", "s", read_user},
         {"DynamicUser", "b", read_dynamic_user},
         {"RootDirectory", "s", read_root_directory},

@@ -16,9 +16,10 @@ struct unit_command {
         char user[LOGIN_NAME_MAX];
         /* Another command, service or mount starts first, and might provide the program. */
         bool has_preparation;
-        bool has_watchdog;          /* The unit has WatchdogSec=. systemd reveals that only after a start. */
-        char control_group[512];    /* "" unless the unit has processes. */
-        const char *freeze_blocker; /* Why systemd cannot freeze the unit's processes, or NULL. */
+        bool has_watchdog;           /* The unit has WatchdogSec=. systemd reveals that only after a start. */
+        bool is_oneshot, is_forking; /* Type= */
+        char init_script[256];       /* The script from which systemd has generated the unit, or "". */
+        const char *freeze_blocker;  /* Why systemd cannot freeze the unit's processes, or NULL. */
 };
 
 /* Extracts a systemd unit's program and user from `m`, the reply to the D-Bus method GetAll. Returns 0 or a

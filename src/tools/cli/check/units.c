@@ -25,7 +25,7 @@ static void show_units(char *names, char output[static OUTPUT_SIZE])
 {
         char *argv[NAMES_MAX + 1] = {
                 "/usr/bin/env", "systemctl", "show",
-                "--property=Id,UnitFileState,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ConsistsOf,ExecStart",
+                "--property=Id,UnitFileState,SourcePath,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ConsistsOf,ExecStart",
                 "--"};
         struct child_run run = {.argv = argv,
                                 .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", NULL},
@@ -68,12 +68,21 @@ static bool is_started_by_haven(const struct config *c, const char *unit)
         return false;
 }
 
+/* The unit of an init script is "generated", and the script's run levels make targets want it. */
+static bool is_enabled(const char *properties)
+{
+        if (strcmp(cli_get_unit_property(properties, "UnitFileState"), "generated") == 0)
+                return strstr(cli_get_unit_property(properties, "SourcePath"), "/init.d/") &&
+                       strstr(cli_get_unit_property(properties, "WantedBy"), ".target");
+        return strcmp(cli_get_unit_property(properties, "UnitFileState"), "enabled") == 0;
+}
+
 enum relation { ITSELF, TRIGGER, DEPENDENT };
 
 static void examine_unit(struct search *s, const char *properties, enum relation relation)
 {
         const struct config_resource *r = s->resource;
-        bool enabled = strcmp(cli_get_unit_property(properties, "UnitFileState"), "enabled") == 0;
+        bool enabled = is_enabled(properties);
         bool active = strcmp(cli_get_unit_property(properties, "ActiveState"), "active") == 0;
         /* A unit such as postfix.service exists only to start its parts. */
         bool is_whole = r->kind == RESOURCE_SERVICE &&

@@ -1,0 +1,48 @@
+/* The state of a `service` resource, which the files of this directory share. */
+#pragma once
+
+#include "base/problem/readiness.h"
+#include "resource/engine/resource_ops.h"
+#include "resource/types/service/systemd_bus.h"
+#include "resource/types/service/unit_command.h"
+#include "resource/types/service/unit_processes.h"
+
+#define STATE_POLL_INTERVAL span_s(1)
+#define JOB_PATH_SIZE       96
+
+struct service_resource {
+        struct resource r;
+        struct systemd_unit *unit;
+        struct loop_timer *retry_timer; /* Repeats the pending state query or command to systemd. */
+        /* The last command that was sent to systemd during the current start or stop. */
+        enum systemd_command last_command;
+        bool command_sent;       /* `last_command` is valid. */
+        bool command_answered;   /* systemd has responded to `last_command`. */
+        char job[JOB_PATH_SIZE]; /* The path of systemd's job for `last_command`; "" if unknown. */
+        char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
+        /* Since when the systemd unit of a started resource has been down or unstable; 0 if it is healthy. */
+        instant unstable_since;
+        bool up; /* The systemd unit was active at the last query. Used only while `unstable_since` is set. */
+        bool stopped_externally; /* The systemd unit was stopped outside haven, and no job is starting it. */
+        bool awaits_package;     /* That stop happened during the installation of packages. */
+        bool frozen_externally;  /* The unit was frozen outside haven when it was last seen not up. */
+        /* The descriptor of the file whose lock keeps the unit running at system shutdown
+         * (systemd_unit_delay_shutdown()), or -1. */
+        int shutdown_lock_fd;
+        /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
+        bool external_job_seen;
+        bool crashed; /* systemd has restarted the unit by itself (Restart=) since the unit was last stable. */
+        bool running; /* At the last query, the unit was a service with a running process. */
+        /* At the last query, the unit had died while it was frozen, and systemd refused every job for it. */
+        bool stuck;
+        uint64_t active_since; /* From the last query before haven froze the unit. */
+        bool freezer_busy;     /* systemd has not answered SYSTEMD_FREEZE or SYSTEMD_THAW yet. */
+        bool frozen;           /* haven has frozen the systemd unit, so the next start only thaws it. */
+        bool exited;           /* At the last query, the unit was active although its process had exited. */
+        bool timed_out;        /* See struct systemd_unit_state; from the last query. */
+        const char *freeze_blocker; /* Why systemd cannot freeze any unit on this machine, or NULL. */
+        struct readiness_check readiness;
+        struct unit_command command; /* The unit's command, as systemd last reported it. */
+        struct unit_processes processes;
+        struct prerequisites *prerequisites;
+};

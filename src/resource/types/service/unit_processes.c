@@ -1,0 +1,145 @@
+/* Compares the state of a systemd unit with its cgroup (unit_processes.h). */
+#include "resource/types/service/unit_processes.h"
+
+#include "base/child/environment.h"
+#include "base/parse.h"
+#include "base/system/cgroup_tree.h"
+#include "base/system/proc.h"
+#include "base/text.h"
+#include "resource/engine/exec/action.h"
+#include "resource/types/service/service.h"
+
+#include <signal.h>
+#include <string.h>
+
+/* The cgroup is read after systemd's reply, so an administrator's restart can have begun in between. */
+#define CONFIRMATION_DELAY span_ms(200)
+#define STATUS_TIMEOUT     span_s(5)
+/* Many init scripts do not wait for their daemon, and a second signal would interrupt its exit. */
+#define EXIT_GRACE span_ms(900)
+
+static void cancel_waiter(struct unit_processes *p)
+{
+        resource_cgroup_waiter_free(p->waiter);
+        p->waiter = NULL;
+}
+
+static void cancel_status_action(struct unit_processes *p)
+{
+        if (p->status_action)
+                action_kill(p->status_action);
+        action_free(p->status_action);
+        p->status_action = NULL;
+}
+
+void unit_processes_cancel(struct unit_processes *p)
+{
+        cancel_waiter(p);
+        cancel_status_action(p);
+        p->terminate_at = INSTANT_LONG_AGO;
+}
+
+static void on_cgroup_empty(void *user)
+{
+        struct service_resource *s = user;
+
+        cancel_waiter(&s->processes);
+        systemd_unit_query_state(s->unit);
+}
+
+void unit_processes_update(struct service_resource *s, const struct systemd_unit_state *state)
+{
+        struct unit_processes *p = &s->processes;
+        bool is_settled = !state->job[0] && TEXT_IS_ONE_OF(state->sub, "running", "exited");
+
+        if (state->control_group[0]) {
+                text_copy(p->control_group, sizeof(p->control_group), state->control_group);
+                cgroup_tree_directory(state->control_group, p->cgroup, sizeof(p->cgroup));
+        }
+        p->exist = liveness_cgroup_is_populated(p->cgroup);
+        cancel_waiter(p);
+        if (p->exist)
+                p->waiter =
+                        resource_cgroup_waiter_new(s->r.context->setup.loop, p->cgroup, on_cgroup_empty, s);
+        if (p->active_since != state->active_since)
+                p->seen_at = INSTANT_LONG_AGO;
+        p->active_since = state->active_since;
+        if (is_settled && p->exist && p->seen_at.us == 0)
+                p->seen_at = instant_now();
+        if (!is_settled || p->exist || p->seen_at.us == 0) {
+                p->gone_at = INSTANT_LONG_AGO;
+                cancel_status_action(p);
+        } else if (p->gone_at.us == 0) {
+                p->gone_at = instant_now();
+        }
+}
+
+static void conclude(struct service_resource *s, bool was_daemon)
+{
+        if (was_daemon)
+                resource_report_phrase(
+                        &s->r, RESOURCE_EV_FAILED,
+                        "is down: all processes of %s have exited, although systemd shows the unit as active",
+                        s->r.config.service.unit);
+        else
+                s->processes.seen_at = s->processes.gone_at = INSTANT_LONG_AGO;
+}
+
+static void on_status(void *user, const struct action_result *result)
+{
+        struct service_resource *s = user;
+
+        s->processes.status_action = NULL;
+        conclude(s, !action_succeeded(result) && !strcasestr(result->output, "usage"));
+}
+
+/* Without the variables, Debian's and Red Hat's scripts pass the question on to systemd. */
+static void ask_init_script(struct service_resource *s)
+{
+        const struct action_request request = {.argv = (char *[]){s->command.init_script, "status", NULL},
+                                               .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C",
+                                                                 "SYSTEMCTL_SKIP_REDIRECT=1",
+                                                                 "_SYSTEMCTL_SKIP_REDIRECT=1", NULL},
+                                               .cgroup = "",
+                                               .timeout = STATUS_TIMEOUT};
+
+        if (action_run(s->r.context->setup.loop, &request, on_status, s, &s->processes.status_action) != 0)
+                loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+}
+
+void unit_processes_check_daemon(struct service_resource *s)
+{
+        const struct unit_processes *p = &s->processes;
+        const struct unit_command *c = &s->command;
+
+        if (s->r.state != RESOURCE_STARTED || p->gone_at.us == 0 || p->status_action)
+                return;
+        span missing = span_between(p->gone_at, instant_now()), timeout = s->r.config.start_timeout;
+        /* A unit without a daemon can leave a job in the background, which belongs to its start. */
+        bool has_outlived_start = span_between(p->seen_at, p->gone_at).us >= timeout.us;
+
+        if (missing.us < CONFIRMATION_DELAY.us)
+                loop_timer_set(s->retry_timer, CONFIRMATION_DELAY);
+        else if (missing.us < timeout.us && proc_is_package_manager_running())
+                loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+        else if (c->init_script[0] && !has_outlived_start)
+                ask_init_script(s);
+        else
+                conclude(s, c->is_forking || (c->is_oneshot && has_outlived_start));
+}
+
+void unit_processes_stop_leftovers(struct service_resource *s)
+{
+        struct unit_processes *p = &s->processes;
+
+        if (p->terminate_at.us == 0)
+                p->terminate_at = instant_add(instant_now(), EXIT_GRACE);
+        loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+        if (!instant_reached(instant_now(), p->terminate_at))
+                return;
+        p->terminate_at = INSTANT_NEVER;
+        cgroup_tree_signal(p->cgroup, SIGTERM);
+        cgroup_tree_signal(p->cgroup, SIGCONT);
+        resource_report(&s->r, RESOURCE_EV_INFO, "%s has stopped, but its processes remain; terminating them",
+                        s->r.config.service.unit);
+}
