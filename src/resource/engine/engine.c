@@ -509,6 +509,8 @@ struct engine_resource_view engine_get_resource_view(const struct engine *e, int
                 shown = NULL;
         return (struct engine_resource_view){
                 .name = r->config.name,
+                .stop_began_us = r->stop_began_us,
+                .stop_ended_us = r->stop_ended_us,
                 .kind = r->ops->name,
                 .state = r->stray                             ? "started"
                          : r->freeze_state == RESOURCE_FROZEN ? "frozen"

@@ -342,6 +342,8 @@ struct engine_resource_view {
         const char *text;  /* Details for operators; can be "". */
         bool stray;        /* Started outside haven, although the group is not on this node. */
         const char *freeze_blocker; /* Why this node cannot freeze the resource's processes, or NULL. */
+        /* The last stop of the running resource, in UTC. The end is 0 until that stop has succeeded. */
+        int64_t stop_began_us, stop_ended_us;
 };
 size_t engine_resource_count(const struct engine *e, int group);
 struct engine_resource_view engine_get_resource_view(const struct engine *e, int group, size_t i);

@@ -288,6 +288,10 @@ static span choose_stop_timeout(const struct resource *r)
 
 void resource_stop(struct resource *r)
 {
+        if (r->state == RESOURCE_STARTED) {
+                r->stop_began_us = instant_wall_clock_us();
+                r->stop_ended_us = 0;
+        }
         enter_state(r, RESOURCE_STOPPING, choose_stop_timeout(r));
         r->ops->stop(r);
 }
@@ -339,6 +343,8 @@ report_event(struct resource *r, enum resource_event event, const char *separato
                         return;
                 }
                 enter_state(r, state_transitions[event].to, SPAN_ZERO);
+                if (event == RESOURCE_EV_STOPPED && r->stop_began_us && !r->stop_ended_us)
+                        r->stop_ended_us = instant_wall_clock_us();
                 r->probe_failed = event == RESOURCE_EV_PROBE_FAILED;
                 if (r->state == RESOURCE_STARTED)
                         r->ran_here = !r->maintenance && (event == RESOURCE_EV_STARTED || !r->on_standby);

@@ -239,7 +239,8 @@ struct resource {
         instant external_restart_end;
         /* A bit for each check of the group that is down because this program is hung. */
         unsigned hung_checks;
-        enum resource_pause pause; /* See resource_begin_pause(). */
+        int64_t stop_began_us, stop_ended_us; /* See struct engine_resource_view. */
+        enum resource_pause pause;            /* See resource_begin_pause(). */
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;
