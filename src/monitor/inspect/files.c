@@ -1,6 +1,7 @@
 /* Compares the configuration files that a program reads with those on the group's owner. The search begins at
- * its command line, and follows what the files include. Only names and digests are sent. */
-#include "monitor/inspect/inspect.h"
+ * its command line or else at its packages, and follows what the files include.
+ * Only names and digests are sent. */
+#include "monitor/inspect/inventory/inventory.h"
 
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -21,6 +22,8 @@
 
 #define BACKUP_NAMES                                                                                         \
         "@(*~|#*#|*.@(bak|backup|old|orig|save)?([-._0-9]*([-_0-9]))|*.@(dpkg|ucf)-*|*.rpm@(new|save|orig))"
+/* The digests of `same` must equal those of earlier releases, which take such a copy for an ordinary file. */
+#define DATED_NAMES "*.*[-._]20[0-9][0-9]?(-)[01][0-9]?(-)[0-3][0-9]*([-_0-9])"
 /* Debian links the files that are in use out of *-available. Each machine generates the others. */
 #define IGNORED_NAMES                                                                                        \
         "@(*-available|*.db|*.lmdb|*.jnl|rndc.key|ssh_host_*|unbound_@(server|control).*|*snakeoil*|"        \
@@ -76,6 +79,14 @@ static size_t measure_host(const char *text)
         return n < 200 && n > strspn(text, "0123456789") ? n : 0;
 }
 
+static void add_host(const struct file_set *set, const char *text, size_t length)
+{
+        char name[256];
+
+        text_format(name, sizeof(name), "%.*s", (int)length, text);
+        json_object_set(set->program->hosts, name, json_object_get(set->in->hosts, name));
+}
+
 /* NOLINTBEGIN(misc-no-recursion): DEPTH_MAX limits the depth. */
 
 /* Adds the files that a word names. Unless they are included, only a single file counts, such as a certificate;
@@ -113,6 +124,8 @@ static void add_word(struct file_set *set, char *word, bool is_included)
         }
         add_named_files(set, word, is_included);
         size_t n = measure_host(host);
+        if (n > 0 && host[n] != ':' && json_object_size(set->in->hosts) > 0)
+                add_host(set, host, n);
         if (n == 0 || host[n] != ':')
                 return;
         unsigned long port = strtoul(host + n + 1, &end, 10);
@@ -191,7 +204,8 @@ static void add_pattern(struct file_set *set, const char *pattern, bool scans)
         set->depth++;
         for (char **path = found.gl_pathv; *path && !set->is_partial; path++) {
                 if (json_object_get(set->digests, *path) || !text_is_sanitized(*path) ||
-                    (is_listing && inspect_is_backup(*path)) ||
+                    (is_listing && (inspect_is_backup(*path) ||
+                                    fnmatch(DATED_NAMES, basename(*path), FNM_EXTMATCH) == 0)) ||
                     fnmatch(IGNORED_NAMES, basename(*path), FNM_EXTMATCH) == 0 ||
                     !inspect_stat(set->in, *path, &st))
                         continue;
@@ -241,30 +255,43 @@ static void add_paths(struct file_set *set, const json_t *list)
         }
 }
 
-/* Adds the files and directories that a unit has by convention. */
-static void add_usual_paths(struct file_set *set, const char *unit)
+/* Adds a path of the program's packages. An instance can have its own part of a directory, as postgresql@15-main has
+ * /etc/postgresql/15/main. */
+static void add_packaged_path(struct file_set *set, const char *path)
 {
-        static const char *const parents[] = {"/var/lib", "/var/log", "/var/cache"};
-        int length = (int)strcspn(unit, "@.");
-        char own[PATH_MAX];
+        const char *instance = strchr(json_get_string(set->program->unit, "Id"), '@');
+        char own[PATH_MAX] = "";
+        struct stat st;
 
-        /* An instance can have its own directory, as postgresql@15-main has /etc/postgresql/15/main. */
-        text_format(own, sizeof(own), "/etc/%.*s", (int)(strrchr(unit, '.') - unit), unit);
-        for (char *c = strchr(own, '@'); c; c = strchr(c, '-'))
+        if (instance)
+                text_format(own, sizeof(own), "%s%.*s", path, (int)(strrchr(instance, '.') - instance),
+                            instance);
+        for (char *c = strrchr(own, '@'); c; c = strchr(c, '-'))
                 *c = '/';
-        if (!set->base[0] && unit[length] == '@' && !strstr(own, "//"))
-                add_start(set, own);
-        if (!set->base[0]) { /* Nothing has named the program's directory. */
-                add_start(set, PATH_FORMAT("/etc/%.*s.conf", length, unit));
-                add_start(set, PATH_FORMAT("/etc/%.*s", length, unit));
+        add_start(set, !strstr(own, "//") && inspect_stat(set->in, own, &st) ? own : path);
+}
+
+/* Adds the configuration that a program reads without being told to. */
+static void add_default_configuration(struct file_set *set)
+{
+        json_auto_t *of_packages = inventory_list_configuration(set->program);
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(of_packages, path, unused)
+        {
+                add_packaged_path(set, path);
         }
-        for (size_t i = 0; i < ARRAY_SIZE(parents); i++)
-                program_add_path(set->program, PATH_FORMAT("%s/%.*s", parents[i], length, unit));
+        json_object_foreach(set->program->embedded_paths, path, unused)
+        {
+                if (inventory_is_own_configuration(path))
+                        add_start(set, path);
+        }
 }
 
 static void collect_files(struct file_set *set, struct program *p)
 {
-        const char *const *known = program_config_paths(p), *unit = json_get_string(p->unit, "Id");
+        const char *const *known = program_config_paths(p);
         const json_t *drop_ins = json_object_get(p->unit, "DropInPaths");
 
         add_paths(set, set->only_scans ? json_object_get(p->settings, "files") : p->argv);
@@ -273,8 +300,8 @@ static void collect_files(struct file_set *set, struct program *p)
                         add_start(set, *known);
                 else
                         add_named_files(set, *known, true);
-        if (strstr(unit, ".service"))
-                add_usual_paths(set, unit);
+        if (!set->base[0]) /* Nothing has named the program's directory. */
+                add_default_configuration(set);
         if (text_starts_with(json_get_string(p->unit, "FragmentPath"), "/etc/"))
                 add_pattern(set, json_get_string(p->unit, "FragmentPath"), true);
         for (size_t i = 0; i < json_array_size(drop_ins); i++)
@@ -333,7 +360,7 @@ void inspect_files(struct inspection *in, struct program *p)
                 add_database_paths(p, json_get_string(p->settings, "data"));
         if (json_array_size(p->argv) == 0 && !only_scans)
                 return;
-        struct file_set set = {.in = in, .program = p, .digests = json_object(), .only_scans = only_scans};
+        struct file_set set = {.in = in, .program = p, .digests = p->files, .only_scans = only_scans};
         collect_files(&set, p);
         if (is_owner && !only_scans)
                 json_object_set_new(inspect_group_member(in, p->group, "config"), p->object,
@@ -341,5 +368,4 @@ void inspect_files(struct inspection *in, struct program *p)
                                               "digests", set.digests, "partial", set.is_partial));
         else if (inspect_has_same_secret(in, other))
                 compare_files(in, p, &set, other);
-        json_decref(set.digests);
 }

@@ -17,17 +17,23 @@
  *             daemon/core/problems/clients.h
  *   same      likewise, the groups that have the setting `same`, including those that run everywhere
  *   runs_cron whether cron is a service of a group
- *   answers   that member of the previous reply
+ *   replicated {PATH: group, or ""} of the paths that survive a failover; see request.c
+ *   may_mount whether a resource might mount a file system at another path
+ *   answers, memory  those members of the previous reply
  * A program is {object, unit} for a service, {object, cgroup, argv, environment, user} for a process, and
  * {object, data} for a database. It also has `test`, `optional`, and `after_mount` and `after_program` for what
- * starts before it. {object, files} stands for the unknown programs that read the paths of `same`.
+ * starts before it, and `stop`, {began_us, ended_us} of its last stop on this node.
+ * {object, files} stands for the unknown programs that read the paths of `same`.
  *
- * The reply, on descriptor 3, is {description, findings, answering, answers, traffic, peers, cpu_us}. `peers` has
+ * The reply, on descriptor 3, is {description, findings, answering, answers, traffic, peers, memory, cpu_us}. `peers` has
  * the members `clients` and `admitted` of each other node's description.
  *
  * A request with the member `names`, a list of paths, only compares the names of their files, which is quick
  * (daemon/core/problems/missing_files.h). It also has `self`, `asked` for the reply, and the latest `reports` by
- * node. The reply is this node's new report. */
+ * node. The reply is this node's new report.
+ *
+ * `haven-inspect --inventory UNIT...` prints the inventory of these units (inventory/inventory.h). With `-` for the
+ * units, it reads a request that needs only `groups`, with `name` and `programs`, and the members of request.h. */
 #pragma once
 
 #include "base/json.h"
@@ -49,6 +55,11 @@ struct inspection {
         json_t *findings;    /* [{code, group, object, cause, optional, ranks_last}] */
         json_t *answers;     /* When each port of another node last answered. */
         json_t *traffic;     /* What clients send to each virtual IP that is lost; see probe.h. */
+        json_t *memory;      /* The inventory's notes for the next run. */
+        json_t *replicated;  /* As in the request, with symbolic links resolved. */
+        json_t *foreign;     /* {PATH: true} of the mount points that the inventory does not enter */
+        json_t *hosts;       /* The result of inspect_read_hosts(). */
+        bool is_single_run;
 };
 
 /* A service or process of a group. */
@@ -60,6 +71,20 @@ struct program {
         json_t *environment;      /* {NAME: VALUE} */
         json_t *paths, *backends; /* {WORD: true} of what its configuration names, from inspect_files() */
         char cgroup[1024];        /* The directory of its cgroup, or "". */
+
+        /* The inventory */
+        json_t *memory;     /* The program's part of the inspection's memory. */
+        json_t *accounts;   /* {NAME: {uid, gid, groups}} */
+        json_t *open_files; /* {PATH: false for standard output and error, else true} if open for writing */
+        json_t *sockets;    /* {"socket:[INODE]": true} */
+        json_t *packages,
+                *package_paths; /* {NAME: true} of its own packages, and {PATH: true} of their paths */
+        json_t *embedded_paths; /* The result of inventory_list_embedded_paths(). */
+        json_t *files;          /* {PATH: digest} of its configuration */
+        json_t *hosts;          /* {NAME: true} of the names in /etc/hosts that the configuration has */
+        json_t *directories;    /* {PATH: {content, evidence}} */
+        json_t *units;          /* {UNIT: endpoint} */
+        int64_t started_us;     /* When its oldest process started, in UTC; 0 if it has none. */
 };
 
 static inline const char *string_at(const json_t *array, size_t i)
@@ -67,7 +92,14 @@ static inline const char *string_at(const json_t *array, size_t i)
         return json_is_string(json_array_get(array, i)) ? json_string_value(json_array_get(array, i)) : "";
 }
 
+static inline int64_t inspect_time_us(struct timespec time)
+{
+        return (int64_t)time.tv_sec * 1000000 + time.tv_nsec / 1000;
+}
+
 /* main.c */
+/* Returns the member `key`, which it creates as an empty object. */
+json_t *inspect_ensure_object(json_t *parent, const char *key);
 /* Adds a finding. `p` is NULL unless the finding concerns one program, and `object` is NULL for that program
  * itself. Returns the finding, or NULL if there are too many. */
 json_t *inspect_report(struct inspection *in, const char *code, const struct program *p, const char *object,
@@ -115,6 +147,10 @@ bool program_is_prepared(const struct program *p, const char *path);
 void inspect_unit(struct inspection *in, const struct program *p);
 /* Returns a state of a unit, such as its UnitFileState, or "" if it is unknown. The next call overwrites it. */
 const char *unit_state(const char *unit, const char *name);
+/* Returns `path` with the directory of a service's cgroup, or with "". */
+const char *unit_cgroup(const char *name, char *path, size_t size);
+/* Returns whether the unit does not run, and no socket or other unit would start it on demand. */
+bool unit_is_unavailable(const char *name);
 /* Returns the words of a service's first ExecStart=, or NULL. */
 json_t *unit_command_line(const char *name);
 
@@ -128,6 +164,10 @@ void inspect_files(struct inspection *in, struct program *p);
 void inspect_paths(struct inspection *in, const struct program *p); /* Requires inspect_files(). */
 void inspect_modules(struct inspection *in, const struct program *p);
 void inspect_packages(struct inspection *in, const struct program *p); /* Requires inspect_paths(). */
+void inspect_access(struct inspection *in, const struct program *p);   /* Requires inspect_paths(). */
+void inspect_needed_units(struct inspection *in, const struct program *p, const struct program *programs,
+                          size_t count);
+void inspect_hosts(struct inspection *in, const struct program *p);
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count);
 void inspect_backends(struct inspection *in, const struct program *p); /* Requires inspect_ports(). */
 void inspect_open_ports(struct inspection *in);                        /* Requires inspect_ports(). */
@@ -145,6 +185,12 @@ bool inspect_is_backup(const char *path);
 json_t *inspect_names(const json_t *request);
 /* paths.c. Returns whether an administrator installs the files at this path, as opposed to a running program. */
 bool inspect_is_installed(const char *path);
+/* paths.c. Returns {mode, user, group, condition}. */
+json_t *inspect_describe_path(const char *path, const struct stat *st);
+/* paths.c. Returns whether /etc/fstab has the mount point, without `noauto`. */
+bool inspect_is_mounted_at_boot(const char *path);
+/* needs.c. Returns {NAME: true} of the other machines in /etc/hosts. */
+json_t *inspect_read_hosts(const struct inspection *in);
 /* ports.c. Returns whether a service or process of a group listens on the port. */
 bool inspect_port_is_managed(uint16_t port);
 

@@ -1,5 +1,5 @@
 /* haven-inspect: reads the request, runs each inspection, and writes the reply. */
-#include "monitor/inspect/inspect.h"
+#include "monitor/inspect/inventory/inventory.h"
 
 #include "base/path.h"
 #include "base/problem/problem.h"
@@ -12,6 +12,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #define REPLY_FD     3
 #define FINDINGS_MAX 256
@@ -86,7 +87,7 @@ const json_t *inspect_owner_view(const struct inspection *in, const json_t *grou
         return json_object_get(json_object_get(description, "groups"), json_get_string(group, "name"));
 }
 
-static json_t *ensure_object(json_t *parent, const char *key)
+json_t *inspect_ensure_object(json_t *parent, const char *key)
 {
         if (!json_object_get(parent, key))
                 json_object_set_new(parent, key, json_object());
@@ -95,9 +96,9 @@ static json_t *ensure_object(json_t *parent, const char *key)
 
 json_t *inspect_group_member(struct inspection *in, const json_t *group, const char *key)
 {
-        json_t *groups = ensure_object(in->description, "groups");
+        json_t *groups = inspect_ensure_object(in->description, "groups");
 
-        return ensure_object(ensure_object(groups, json_get_string(group, "name")), key);
+        return inspect_ensure_object(inspect_ensure_object(groups, json_get_string(group, "name")), key);
 }
 
 json_t *inspect_program_view(const struct inspection *in, const struct program *p, const char *key)
@@ -156,37 +157,88 @@ static json_t *parse_peer_descriptions(struct inspection *in)
         return for_reply;
 }
 
-static void inspect_programs(struct inspection *in)
+/* `memory` is that of the previous run, and can still have programs that were removed. */
+static void load_program(struct inspection *in, struct program *p, json_t *memory)
+{
+        program_load(p);
+        const char *key = PATH_FORMAT("%s %s", json_get_string(p->group, "name"), p->object);
+        p->memory = inspect_ensure_object(memory, key);
+        json_object_set(inspect_ensure_object(in->memory, "programs"), key, p->memory);
+        if (json_array_size(p->argv) > 0) { /* Otherwise it is a database, or a unit such as a timer. */
+                inventory_read_processes(p);
+                inventory_find_packages(in, p);
+                p->embedded_paths = inventory_list_embedded_paths(in, p);
+        }
+        inspect_files(in, p);
+}
+
+/* Returns the programs of all groups. Release them with free_inventory(). */
+static struct program *take_inventory(struct inspection *in, size_t *ret_count)
 {
         const json_t *groups = json_object_get(in->request, "groups");
+        json_auto_t *memory = json_incref(inspect_ensure_object(in->memory, "programs"));
         struct program *programs = NULL;
         size_t count = 0;
 
+        json_object_del(in->memory, "programs");
+        inventory_read_places(in);
+        in->hosts = inspect_read_hosts(in);
         for (size_t g = 0; g < json_array_size(groups); g++) {
                 const json_t *group = json_array_get(groups, g), *list = json_object_get(group, "programs");
                 programs = reallocarray(programs, count + json_array_size(list) + 1, sizeof(*programs));
                 if (!programs)
                         abort();
                 for (size_t i = 0; i < json_array_size(list); i++) {
-                        struct program *p = &programs[count++];
-                        *p = (struct program){.group = group, .settings = json_array_get(list, i)};
-                        program_load(p);
-                        inspect_files(in, p);
-                        inspect_paths(in, p);
-                        inspect_modules(in, p);
-                        inspect_packages(in, p);
-                        if (!json_get_bool(group, "is_standby"))
-                                continue;
-                        inspect_unit(in, p);
-                        inspect_test_configuration(in, p);
+                        programs[count] =
+                                (struct program){.group = group, .settings = json_array_get(list, i)};
+                        load_program(in, &programs[count++], memory);
                 }
+        }
+        *ret_count = count;
+        if (count == 0)
+                return programs;
+        json_t *writable = inventory_search(in, programs, count);
+        for (size_t i = 0; i < count; i++)
+                if (json_array_size(programs[i].argv) > 0)
+                        inventory_find_directories(in, &programs[i], writable);
+        inventory_find_units(in, programs, count);
+        inventory_report_state(in, programs, count);
+        return programs;
+}
+
+static void free_inventory(struct inspection *in, struct program *programs, size_t count)
+{
+        while (count > 0)
+                program_free(&programs[--count]);
+        free(programs);
+        json_decref(in->replicated);
+        json_decref(in->foreign);
+        json_decref(in->hosts);
+}
+
+static void inspect_programs(struct inspection *in)
+{
+        size_t count;
+        struct program *programs = take_inventory(in, &count);
+
+        for (size_t i = 0; i < count; i++) {
+                const struct program *p = &programs[i];
+                inventory_report_late_writes(in, p);
+                inspect_paths(in, p);
+                inspect_access(in, p);
+                inspect_modules(in, p);
+                inspect_packages(in, p);
+                inspect_needed_units(in, p, programs, count);
+                inspect_hosts(in, p);
+                if (!json_get_bool(p->group, "is_standby"))
+                        continue;
+                inspect_unit(in, p);
+                inspect_test_configuration(in, p);
         }
         inspect_ports(in, programs, count);
         for (size_t i = 0; i < count; i++)
                 inspect_backends(in, &programs[i]);
-        while (count > 0)
-                program_free(&programs[--count]);
-        free(programs);
+        free_inventory(in, programs, count);
 }
 
 /* Another node inspects itself again when this description changes. The number of findings is part of it, so
@@ -198,6 +250,8 @@ static void finish_description(struct inspection *in)
 
         json_object_set_new(in->description, "findings",
                             json_integer((json_int_t)json_array_size(in->findings)));
+        if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) > TRANSFER_BYTES_MAX)
+                json_object_del(in->description, "same_files");
         json_object_foreach(groups, name, group)
         {
                 if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) <= TRANSFER_BYTES_MAX)
@@ -206,6 +260,8 @@ static void finish_description(struct inspection *in)
                 json_object_del(group, "paths");
                 json_object_del(group, "modules");
                 json_object_del(group, "packages");
+                json_object_del(group, "plugins");
+                json_object_del(group, "access");
                 inspect_report_skipped(in, name, "the services of %s use too many files to be compared",
                                        in->self);
         }
@@ -224,14 +280,15 @@ static json_int_t used_cpu_us(int who)
                u.ru_stime.tv_usec;
 }
 
-static json_t *inspect_node(const json_t *request)
+static json_t *inspect_node(json_t *request)
 {
         struct inspection in = {.request = request,
                                 .self = json_get_string(request, "self"),
                                 .description = json_object(),
                                 .findings = json_array(),
                                 .answers = json_object(),
-                                .traffic = json_object()};
+                                .traffic = json_object(),
+                                .memory = inspect_ensure_object(request, "memory")};
         json_t *peers = parse_peer_descriptions(&in);
 
         inspect_boot(&in);
@@ -240,18 +297,86 @@ static json_t *inspect_node(const json_t *request)
         inspect_network(&in);
         inspect_open_ports(&in);
         finish_description(&in);
-        return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I}", "description", in.description, "findings",
-                         in.findings, "answering", inspect_ping_offline_nodes(&in), "answers", in.answers,
-                         "traffic", in.traffic, "peers", peers, "cpu_us",
+        return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:O, s:I}", "description", in.description,
+                         "findings", in.findings, "answering", inspect_ping_offline_nodes(&in), "answers",
+                         in.answers, "traffic", in.traffic, "peers", peers, "memory", in.memory, "cpu_us",
                          used_cpu_us(RUSAGE_SELF) + used_cpu_us(RUSAGE_CHILDREN));
 }
 
-int main(void)
+/* --- The inventory alone --- */
+
+static json_t *describe_program(const struct inspection *in, const struct program *p)
 {
+        json_t *files = json_array(), *unused;
+        const char *path;
+
+        json_object_foreach(p->files, path, unused)
+        {
+                json_array_append_new(files, json_string(path));
+        }
+        return json_pack("{s:s, s:s, s:b, s:O, s:o, s:o, s:O, s:O}", "group",
+                         json_get_string(p->group, "name"), "object", p->object, "is_running",
+                         p->started_us != 0, "directories", p->directories, "configuration", files,
+                         "packages", inventory_describe_packages(in, p), "accounts", p->accounts, "units",
+                         p->units);
+}
+
+/* Returns NULL after printing an error. */
+static json_t *build_inventory_request(char *const *names)
+{
+        json_auto_t *programs = json_array();
+
+        for (; *names; names++) {
+                bool has_type = text_has_word(".path .service .socket .target .timer",
+                                              strrchr(*names, '.') ? strrchr(*names, '.') : *names);
+                const char *unit = PATH_FORMAT("%s%s", *names, has_type ? "" : ".service");
+                if (strcmp(unit_state(unit, "LoadState"), "loaded") != 0) {
+                        fprintf(stderr, "haven-inspect: systemd cannot load the unit %s\n", unit);
+                        return NULL;
+                }
+                json_array_append_new(programs,
+                                      json_pack("{s:s+, s:s}", "object", "service ", *names, "unit", unit));
+        }
+        return json_pack("{s:s, s:[{s:O}]}", "self", "this machine", "groups", "programs", programs);
+}
+
+static int print_inventory(char *const *names)
+{
+        if (geteuid() != 0) {
+                fputs("haven-inspect: the inventory requires root\n", stderr);
+                return EXIT_FAILURE;
+        }
+        json_auto_t *request =
+                strcmp(names[0], "-") == 0 ? json_loadf(stdin, 0, NULL) : build_inventory_request(names);
+        if (!json_is_object(request) || sodium_init() < 0)
+                return EXIT_FAILURE;
+        json_auto_t *description = json_object(), *reply = json_pack("{s:[], s:[]}", "programs", "findings");
+        struct inspection in = {.request = request,
+                                .self = json_get_string(request, "self"),
+                                .description = description,
+                                .findings = json_object_get(reply, "findings"),
+                                .memory = inspect_ensure_object(request, "memory"),
+                                .is_single_run = true};
+        size_t count;
+        struct program *programs = take_inventory(&in, &count);
+        for (size_t i = 0; i < count; i++)
+                json_array_append_new(json_object_get(reply, "programs"),
+                                      describe_program(&in, &programs[i]));
+        free_inventory(&in, programs, count);
+        return json_dumpf(reply, stdout, JSON_INDENT(2)) == 0 && puts("") >= 0 && fflush(stdout) == 0
+                       ? EXIT_SUCCESS
+                       : EXIT_FAILURE;
+}
+
+int main(int argc, char **argv)
+{
+        if (argc > 2 && strcmp(argv[1], "--inventory") == 0)
+                return print_inventory(argv + 2);
         json_t *request = fcntl(REPLY_FD, F_SETFD, FD_CLOEXEC) == 0 ? json_loadf(stdin, 0, NULL) : NULL;
 
         if (!request || sodium_init() < 0) {
-                fputs("haven-inspect is started by havend and cannot be run directly\n", stderr);
+                fputs("haven-inspect is started by havend and cannot be run directly, except with --inventory UNIT...\n",
+                      stderr);
                 return EXIT_FAILURE;
         }
         json_t *reply = json_object_get(request, "names") ? inspect_names(request) : inspect_node(request);

@@ -1,12 +1,11 @@
-/* Reports the software that a program has on the group's owner, and that a standby lacks: the code that its
- * processes have loaded, and its packages. No configuration file needs to name them. */
+/* Reports the code that a program's processes have loaded on the group's owner, and that a standby lacks. No
+ * configuration file needs to name it. */
 #include "monitor/inspect/inspect.h"
 
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
-#include "base/system/packages.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -43,40 +42,6 @@ static json_t *describe_modules(struct inspection *in, const struct program *p)
                 }
         }
         return modules;
-}
-
-/* Returns {PACKAGE: whether it is complete}. */
-static json_t *describe_packages(const struct inspection *in, const struct program *p)
-{
-        json_t *packages = packages_find_needed(json_get_string(p->unit, "FragmentPath"),
-                                                inspect_program_view(in, p, "paths")),
-               *value;
-        const char *name;
-
-        json_object_foreach(packages, name, value)
-        {
-                if (packages_find_damage(name, json_object_get(in->request, "provided"))[0])
-                        json_object_set_new(packages, name, json_false());
-        }
-        return packages;
-}
-
-void inspect_packages(struct inspection *in, const struct program *p)
-{
-        const char *owner = json_get_string(p->group, "owner"), *name;
-        json_t *packages = inspect_program_view(in, p, "packages"), *is_complete;
-
-        if (p->unit && strcmp(owner, in->self) == 0)
-                json_object_set_new(inspect_group_member(in, p->group, "packages"), p->object,
-                                    describe_packages(in, p));
-        json_object_foreach(packages, name, is_complete)
-        {
-                const char *damage = packages_find_damage(name, json_object_get(in->request, "provided"));
-                if (!damage || (damage[0] && json_is_true(is_complete)))
-                        inspect_report(in, "package-missing", p, PATH_FORMAT("package %s", name),
-                                       "%s has this package on %s, but %s is not %s on %s", p->object, owner,
-                                       damage ? damage : "it", damage ? "usable" : "installed", in->self);
-        }
 }
 
 void inspect_modules(struct inspection *in, const struct program *p)

@@ -8,6 +8,7 @@
 #include "base/path.h"
 #include "base/text.h"
 
+#include <fnmatch.h>
 #include <glob.h>
 #include <grp.h>
 #include <limits.h>
@@ -52,7 +53,7 @@ static const char *get_condition(const char *path, const struct stat *st)
 }
 
 /* Nodes can number their users differently, so names are compared. */
-static json_t *describe_path(const char *path, const struct stat *st)
+json_t *inspect_describe_path(const char *path, const struct stat *st)
 {
         const struct passwd *user = st->st_uid ? getpwuid(st->st_uid) : NULL;
         const struct group *group = st->st_gid ? getgrgid(st->st_gid) : NULL;
@@ -93,7 +94,7 @@ static void add_path(struct path_set *set, const char *path, const struct stat *
 {
         if (json_object_get(set->paths, path))
                 return;
-        json_t *description = describe_path(path, st);
+        json_t *description = inspect_describe_path(path, st);
         json_object_set_new(description, "required", json_boolean(is_required));
         json_object_set_new(description, "mounted", json_boolean(!is_on_system_disk(path, st)));
         json_object_set_new(set->paths, path, description);
@@ -152,6 +153,12 @@ static json_t *describe_paths(const struct inspection *in, const struct program 
                 if (json_object_get(set.paths, path))
                         add_entries(&set, path);
         }
+        /* The program creates what is below these directories. */
+        json_object_foreach(p->directories, path, unused)
+        {
+                if (fnmatch("/var/@(cache|lib|log|spool)/*", path, FNM_EXTMATCH | FNM_PATHNAME) == 0)
+                        add_named_path(&set, path);
+        }
         return set.paths;
 }
 
@@ -171,23 +178,29 @@ static bool has_less_access(const json_t *own, const json_t *other)
                 needed >> 3 & 07 & ~everybody);
 }
 
-/* Nodes may be partitioned differently, so only a mount point that is empty or listed in /etc/fstab counts. */
-static bool is_unmounted(const char *path, const struct stat *st)
+bool inspect_is_mounted_at_boot(const char *path)
 {
-        bool is_listed = false;
-        glob_t found = {0};
-
-        if (!S_ISDIR(st->st_mode) || !is_on_system_disk(path, st))
-                return false;
         FILE *f = setmntent("/etc/fstab", "re");
+        bool is_listed = false;
+
         for (const struct mntent *e; f && (e = getmntent(f));)
                 is_listed |= strcmp(e->mnt_dir, path) == 0 && !hasmntopt(e, "noauto");
         if (f)
                 endmntent(f);
+        return is_listed;
+}
+
+/* Nodes may be partitioned differently, so only a mount point that is empty or listed in /etc/fstab counts. */
+static bool is_unmounted(const char *path, const struct stat *st)
+{
+        glob_t found = {0};
+
+        if (!S_ISDIR(st->st_mode) || !is_on_system_disk(path, st))
+                return false;
         bool is_empty = inspect_is_installed(path) &&
                         glob(PATH_FORMAT("%s/*", path), GLOB_NOSORT, NULL, &found) == GLOB_NOMATCH;
         globfree(&found);
-        return is_listed || is_empty;
+        return is_empty || inspect_is_mounted_at_boot(path);
 }
 
 /* A server that already runs does not create the directory of its socket again. */
@@ -217,10 +230,12 @@ static bool compare_path(struct inspection *in, const struct program *p, const c
                 return inspect_report(in, "mount-differs", p, PATH_FORMAT("mount %s", path),
                                       "%s uses a file system at this path on %s, but none is mounted on %s",
                                       p->object, owner, in->self);
-        json_auto_t *own = describe_path(path, &st);
+        json_auto_t *own = inspect_describe_path(path, &st);
         const char *condition = json_get_string(own, "condition");
         bool is_unusable = condition[0] && !json_has_string(other, "condition", condition);
-        bool is_closed = has_less_access(own, other);
+        /* Modes are compared only if the program has no account whose access needs.c tests. */
+        bool is_closed =
+                json_object_size(inspect_program_view(in, p, "access")) == 0 && has_less_access(own, other);
         if (is_unusable)
                 inspect_report(in, "service-file-differs", p, object, "this %s of %s is %s, unlike on %s",
                                S_ISDIR(st.st_mode) ? "directory" : "file", p->object, condition, owner);

@@ -1,4 +1,5 @@
-/* Compares the paths of the setting `same` with those on another node. Only digests of whole paths are sent. */
+/* Compares the paths of the setting `same` with those on another node. Digests of whole paths are sent, and
+ * short ones of their files while the paths differ. */
 #include "monitor/inspect/inspect.h"
 
 #include "base/cleanup.h"
@@ -8,6 +9,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+#define FILE_DIGEST_LENGTH 8
+#define NAMED_FILES_MAX    2000
 
 static const json_t *find_published_digests(const struct inspection *in, const char *node, const char *part)
 {
@@ -74,9 +78,51 @@ static bool publish_and_compare(struct inspection *in, const char *node, const c
                !json_has_string(other, path, digest);
 }
 
+static bool differs_from_any_node(const struct inspection *in, const char *path)
+{
+        const char *node;
+        json_t *unused;
+
+        json_object_foreach(in->peers, node, unused)
+        {
+                const json_t *other = json_object_get(find_published_digests(in, node, "same"), path);
+                if (other &&
+                    !json_equal(other, json_object_get(json_object_get(in->description, "same"), path)))
+                        return true;
+        }
+        return false;
+}
+
+/* Publishes the digests of the tree's entries. Returns the first entry that differs on the node, or else `path`. */
+static const char *find_differing_file(struct inspection *in, const char *node, const char *path,
+                                       json_t *tree)
+{
+        const char *other = json_get_string(find_published_digests(in, node, "same_files"), path), *file,
+                   *found = path;
+        char digests[NAMED_FILES_MAX * FILE_DIGEST_LENGTH + DIGEST_TEXT_SIZE] = "", *end = digests;
+        json_t *entry;
+
+        if (json_object_size(tree) > NAMED_FILES_MAX || !differs_from_any_node(in, path))
+                return path;
+        json_object_foreach(tree, file, entry)
+        {
+                json_auto_t *named = json_pack("[s, O]", file, entry);
+                auto_free char *text = json_dumps(named, JSON_COMPACT);
+                if (!text)
+                        abort();
+                inspect_digest(in, text, strlen(text), end);
+                end[FILE_DIGEST_LENGTH] = '\0';
+                if (found == path && other[0] && !strstr(other, end))
+                        found = file;
+                end += FILE_DIGEST_LENGTH;
+        }
+        json_object_set_new(inspect_ensure_object(in->description, "same_files"), path, json_string(digests));
+        return found;
+}
+
 static void inspect_path(struct inspection *in, const json_t *group, const char *path)
 {
-        char why[FILE_TREE_ERROR_SIZE];
+        char why[FILE_TREE_ERROR_SIZE], name[PATH_MAX];
         const char *node = find_reference_node(in, group), *object = PATH_FORMAT("path %s", path);
         const struct program of_group = {.group = group};
         json_auto_t *tree = inspect_read_same_path(path, false, why);
@@ -94,9 +140,11 @@ static void inspect_path(struct inspection *in, const json_t *group, const char 
         json_decref(file_tree_take_member(tree, "labels"));
         json_auto_t *capabilities = file_tree_take_member(tree, "capability");
         bool files_differ = publish_and_compare(in, node, "same", path, tree);
+        const char *file = find_differing_file(in, node, path, tree);
         if (publish_and_compare(in, node, "capabilities", path, capabilities) || files_differ)
                 inspect_report(in, "same-path-differs", &of_group, object, "%s differs between %s and %s%s",
-                               path, in->self, node, files_differ ? "" : " in its file capabilities");
+                               strcmp(file, path) == 0 ? path : file_tree_public_name(file, name), in->self,
+                               node, files_differ ? "" : " in its file capabilities");
 }
 
 void inspect_same_paths(struct inspection *in)

@@ -91,6 +91,27 @@ const char *unit_state(const char *unit, const char *name)
         return text;
 }
 
+const char *unit_cgroup(const char *name, char *path, size_t size)
+{
+        json_auto_t *value = query_unit(name, SYSTEMD_NAME ".Service", "ControlGroup");
+
+        path[0] = '\0';
+        if (json_string_length(value) > 0)
+                text_format(path, size, "/sys/fs/cgroup%s", json_string_value(value));
+        return path;
+}
+
+bool unit_is_unavailable(const char *name)
+{
+        json_auto_t *triggers = query_unit(name, SYSTEMD_NAME ".Unit", "TriggeredBy");
+
+        for (size_t i = 0; i < json_array_size(triggers); i++)
+                if (strcmp(unit_state(string_at(triggers, i), "ActiveState"), "active") == 0)
+                        return false;
+        return TEXT_IS_ONE_OF(unit_state(name, "ActiveState"), "inactive", "failed") ||
+               strcmp(unit_state(name, "SubState"), "auto-restart") == 0;
+}
+
 json_t *unit_command_line(const char *name)
 {
         json_auto_t *commands = query_unit(name, SYSTEMD_NAME ".Service", "ExecStart");
@@ -174,6 +195,15 @@ void program_load(struct program *p)
         p->environment = json_object();
         p->paths = json_object();
         p->backends = json_object();
+        p->accounts = json_object();
+        p->open_files = json_object();
+        p->sockets = json_object();
+        p->packages = json_object();
+        p->package_paths = json_object();
+        p->files = json_object();
+        p->hosts = json_object();
+        p->directories = json_object();
+        p->units = json_object();
         text_copy(p->cgroup, sizeof(p->cgroup), json_get_string(p->settings, "cgroup"));
         if (unit[0])
                 load_unit(p, unit);
@@ -197,6 +227,16 @@ void program_free(struct program *p)
         json_decref(p->environment);
         json_decref(p->paths);
         json_decref(p->backends);
+        json_decref(p->accounts);
+        json_decref(p->open_files);
+        json_decref(p->sockets);
+        json_decref(p->packages);
+        json_decref(p->package_paths);
+        json_decref(p->embedded_paths);
+        json_decref(p->files);
+        json_decref(p->hosts);
+        json_decref(p->directories);
+        json_decref(p->units);
 }
 
 /* --- Obstacles to a start --- */

@@ -150,7 +150,7 @@ def test_a_missing_module_and_a_missing_log_directory_are_reported(servers):
 
 
 def test_a_directory_that_systemd_creates_excuses_no_other(servers):
-    app = "[Service]\nExecStart=/usr/bin/sleep infinity\nRuntimeDirectory=app\nStateDirectory=app\n"
+    app = "[Service]\nExecStart=/usr/bin/sleep infinity\nRuntimeDirectory=app\nStateDirectory=app\nStandardOutput=append:/var/log/app/out\n"
     c = servers(units={"app": app}, groups=[group("web", "service app { }")], timing=CALM, prepare="mkdir -p /var/log/app")
     c.start()
     wait_healthy(c)
@@ -176,6 +176,7 @@ package() {
     echo /usr/local/bin/$1 >info/$1.list; install /dev/null /usr/local/bin/$1
 }
 package app 'Depends: absent | framework:any (>= 1), other\nRecommends: converter'; echo /lib/systemd/system/app@.service >>info/app.list
+echo /etc/app >>info/app.list
 package framework 'Depends: parser'; package plugin 'Depends: app (= 1)'; package editor 'Depends: parser'
 package parser; package converter; package other; rm /usr/local/bin/other
 cp /usr/lib/*/libanl.so.1 /usr/local/lib/libapp.so.1.$HOSTNAME; ln -s libapp.so.1.$HOSTNAME /usr/local/lib/libapp.so.1

@@ -192,7 +192,9 @@ def test_an_alert_reports_real_servers_by_default(lab, farm):
     ("description-2.json", {("service-file-differs", "file /srv/shop")}),
     ("description-3.json", {("service-file-differs", "file /srv/shop"), ("firewall-differs", "chain nat")}),
     ("description-4.json", {("service-file-differs", "file /opt/app/driver.so")}),
-    ("description-5.json", {("package-missing", "package app-plugin")})], ids=["1", "2", "3", "4", "5"])
+    ("description-5.json", {("package-missing", "package app-plugin")}),
+    ("description-6.json", {("package-outdated", "package dpkg"), ("service-account-missing", "user shop-worker"),
+                            ("backend-unreachable", "server relay.invalid")})], ids=["1", "2", "3", "4", "5", "6"])
 def test_a_recorded_description_is_understood(lab, cluster, sample, more):
     alpha = cluster(service=None).machine("alpha")
     alpha.run("sysctl", "-qw", "net.ipv4.ip_forward=0")

@@ -18,6 +18,7 @@
 #include "daemon/core/problems/clients.h"
 #include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
+#include "monitor/inspect/request.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/prerequisites.h"
 
@@ -40,6 +41,7 @@ struct inspector {
         struct transfer *descriptions;
         char *description; /* as last published */
         json_t *reply;     /* of the last run; each finding has the additional member "repeated" */
+        json_t *memory;    /* that member of the last reply; it outlasts a failed run */
         json_t *history;   /* belongs to clients.c */
         struct readiness_check readiness;
         struct child *child;
@@ -50,18 +52,21 @@ struct inspector {
 };
 
 static const struct problem_type *const finding_types[] = {
-        &problem_unit_cannot_start,      &problem_service_test_failed,
-        &problem_service_test_unknown,   &problem_port_in_use,
-        &problem_ipv6_disabled,          &problem_service_file_differs,
-        &problem_port_filtered,          &problem_route_missing,
-        &problem_forwarding_differs,     &problem_mount_differs,
-        &problem_config_file_invalid,    &problem_config_file_pending,
-        &problem_havend_would_not_start, &problem_havend_not_enabled,
-        &problem_admin_port_filtered,    &problem_firewall_differs,
-        &problem_backend_unreachable,    &problem_group_unreachable,
-        &problem_interface_unusable,     &problem_director_cut_off,
-        &problem_inspection_incomplete,  &problem_same_path_differs,
-        &problem_package_missing,        &problem_cron_not_running};
+        &problem_unit_cannot_start,       &problem_service_test_failed,
+        &problem_service_test_unknown,    &problem_port_in_use,
+        &problem_ipv6_disabled,           &problem_service_file_differs,
+        &problem_port_filtered,           &problem_route_missing,
+        &problem_forwarding_differs,      &problem_mount_differs,
+        &problem_config_file_invalid,     &problem_config_file_pending,
+        &problem_havend_would_not_start,  &problem_havend_not_enabled,
+        &problem_admin_port_filtered,     &problem_firewall_differs,
+        &problem_backend_unreachable,     &problem_group_unreachable,
+        &problem_interface_unusable,      &problem_director_cut_off,
+        &problem_inspection_incomplete,   &problem_same_path_differs,
+        &problem_package_missing,         &problem_cron_not_running,
+        &problem_package_incomplete,      &problem_package_outdated,
+        &problem_service_account_missing, &problem_service_dependency_stopped,
+        &problem_state_not_replicated,    &problem_state_saved_at_stop};
 
 /* Builds the request for haven-inspect. monitor/inspect/inspect.h describes its members. */
 
@@ -92,33 +97,35 @@ bool core_is_standby_for(const struct core *core, int group)
         return is_member(g, core->self) && !cluster_holds_group(core->cluster, g->id);
 }
 
-static json_t *strings_to_json(char *const *list)
+static json_t *last_stop_to_json(const struct core *core, int group, const struct config_resource *r)
 {
-        json_t *array = list ? json_array() : NULL;
+        size_t index = (size_t)(r - core->config->group[group].resource);
 
-        for (; list && *list; list++)
-                json_array_append_new(array, view_json_string(*list));
-        return array;
+        if (index >= engine_resource_count(core->engine, group))
+                return NULL;
+        struct engine_resource_view view = engine_get_resource_view(core->engine, group, index);
+        return view.stop_ended_us && strcmp(view.name, r->name) == 0
+                       ? json_pack("{s:I, s:I}", "began_us", (json_int_t)view.stop_began_us, "ended_us",
+                                   (json_int_t)view.stop_ended_us)
+                       : NULL;
 }
 
+/* Returns NULL unless the resource is a program. */
 static json_t *program_to_json(const struct core *core, const struct config_group *g,
                                const struct config_resource *r)
 {
         const char *root = core->inherited.shared->cgroup_root;
-        char object[PROBLEM_OBJECT_SIZE], cgroup[CGROUP_PATH_SIZE] = "";
+        json_t *program = inspect_request_program(r);
+        char cgroup[CGROUP_PATH_SIZE];
 
-        text_format(object, sizeof(object), "%s %s", config_resource_type_name(r->kind), r->name);
-        if (r->kind == RESOURCE_SERVICE)
-                return json_pack("{s:s, s:s, s:o*}", "object", object, "unit", r->service.unit, "test",
-                                 strings_to_json(r->service.test));
-        if (resource_kind_is_database(r->kind))
-                return json_pack("{s:s, s:o}", "object", object, "data", view_json_string(r->database.data));
-        if (root[0])
+        if (!program || resource_kind_is_database(r->kind))
+                return program;
+        if (r->kind == RESOURCE_PROCESS && root[0]) {
                 resource_cgroup_path(root, g->name, r->name, cgroup);
-        return json_pack("{s:s, s:s, s:s, s:o, s:o, s:o*, s:o*}", "object", object, "cgroup", cgroup, "user",
-                         r->process.user, "directory", view_json_string(r->process.directory), "argv",
-                         strings_to_json(r->process.argv), "environment",
-                         strings_to_json(r->process.environment), "test", strings_to_json(r->process.test));
+                json_object_set_new(program, "cgroup", json_string(cgroup));
+        }
+        json_object_set_new(program, "stop", last_stop_to_json(core, (int)(g - core->config->group), r));
+        return program;
 }
 
 static json_t *programs_to_json(const struct core *core, const struct config_group *g)
@@ -129,10 +136,8 @@ static json_t *programs_to_json(const struct core *core, const struct config_gro
         char path[PATH_MAX];
 
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
-                if ((r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS ||
-                     resource_kind_is_database(r->kind)) &&
-                    !r->stopped) {
-                        json_t *program = program_to_json(core, g, r);
+                json_t *program = program_to_json(core, g, r);
+                if (program) {
                         json_object_set_new(program, "optional", json_boolean(r->optional));
                         json_object_set_new(program, "after_mount", json_boolean(after_mount));
                         json_object_set_new(program, "after_program", json_boolean(after_program));
@@ -145,7 +150,7 @@ static json_t *programs_to_json(const struct core *core, const struct config_gro
         if (g->same)
                 json_array_append_new(programs,
                                       json_pack("{s:s, s:o, s:b, s:b}", "object", "a file in 'same'", "files",
-                                                strings_to_json(g->same), "after_mount", after_mount,
+                                                inspect_request_strings(g->same), "after_mount", after_mount,
                                                 "after_program", true));
         return programs;
 }
@@ -186,7 +191,7 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
                                     "owner", owner < 0 ? "" : c->node[owner].name, "is_standby",
                                     core_is_standby_for(core, group), "nodes", nodes, "apart", apart, "ipv6",
                                     find_ipv6_interface(g), "has_scripts", has_scripts(g), "programs",
-                                    programs_to_json(core, g), "same", strings_to_json(g->same));
+                                    programs_to_json(core, g), "same", inspect_request_strings(g->same));
         core_clients_extend_request(core, group, core->inspector->history, request);
         return request;
 }
@@ -316,6 +321,8 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
         json_object_set_new(request, "same", same);
         json_object_set_new(request, "runs_cron", json_boolean(runs_cron));
         json_object_set(request, "answers", json_object_get(core->inspector->reply, "answers"));
+        json_object_set(request, "memory", core->inspector->memory);
+        inspect_request_add_storage(request, c);
         add_addresses(request, c);
         return request;
 }
@@ -350,6 +357,7 @@ void core_inspection_close(struct core *core)
         }
         transfer_free(in->descriptions);
         json_decref(in->reply);
+        json_decref(in->memory);
         json_decref(in->history);
         free(in->description);
         free(in);
@@ -432,6 +440,8 @@ static void accept_reply(struct inspector *in, json_t *reply)
         }
         json_decref(in->reply);
         in->reply = reply;
+        json_decref(in->memory);
+        in->memory = json_incref(json_object_get(reply, "memory"));
         in->readiness.interval = span_min(
                 span_max(INTERVAL, span_multiply(span_us(json_get_integer(reply, "cpu_us")), CPU_SHARE)),
                 INTERVAL_MAX);
@@ -573,6 +583,9 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         about.group = json_get_string(finding, "group");
         about.object = json_get_string(finding, "object");
         about.warnings_only = json_get_bool(finding, "optional");
+        /* These problems belong to the group, and must not end and begin again with each move. */
+        if (type == &problem_state_not_replicated || type == &problem_state_saved_at_stop)
+                about.node = "";
         int group = about.group[0] ? config_find_group(core->config, about.group) : -1;
         if ((about.group[0] && group < 0) || (type->disqualifies && !core_is_standby_for(core, group)) ||
             (type->severity == SEVERITY_WARNING &&
@@ -587,7 +600,8 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         text_copy(cause, sizeof(cause), json_get_string(finding, "cause"));
         struct problem *p = problem_raise(&about, type, "%s", redact_secrets(cause));
         /* The checks of a director run at different times on each node, so that difference must last. */
-        p->confirmed = repeated && (p->confirmed || (ranks_last && type != &problem_director_cut_off));
+        p->confirmed = repeated && (p->confirmed || json_get_bool(finding, "is_certain") ||
+                                    (ranks_last && type != &problem_director_cut_off));
         /* A move restarts the delay of a comparison. A closed port needs none once it has had an effect. */
         p->confirmed |= type == &problem_port_filtered &&
                         has_finding(core->inspector->reply, problem_group_unreachable.code, finding);
@@ -598,7 +612,9 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         if (type == &problem_same_path_differs && group >= 0)
                 core_missing_files_explain_problem(core, group, about.object + strlen("path "), p);
         text_copy(remedy, sizeof(remedy), p->remedy);
-        if (type->delay_s == COMPARISON_DELAY_S)
+        if (json_object_get(finding, "remedy"))
+                problem_set_remedy(p, "%s", json_get_string(finding, "remedy"));
+        else if (type->delay_s == COMPARISON_DELAY_S)
                 problem_set_remedy(p,
                                    "%s; if this is intended, add \"%s %s\" to the cluster's 'accept' setting",
                                    remedy, type->code, about.object + strcspn(about.object, " ") + 1);

@@ -1,0 +1,172 @@
+/* Finds a program's own packages and their configuration, and the paths that its code names. */
+#include "monitor/inspect/inventory/inventory.h"
+
+#include "base/cleanup.h"
+#include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
+#include "base/system/packages.h"
+#include "base/text.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#define CODE_SIZE_MAX   (4 << 20)
+#define EMBEDDED_MAX    200
+#define PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
+/* These paths describe the machine, or a package puts files there for other programs than its own. */
+#define SYSTEM_CONFIGURATION                                                                                         \
+        "/etc/@(*.d|*-release|*_version|NetworkManager|X11|alternatives|apparmor|apt|avahi|cron*|dbus-1|"            \
+        "fail2ban|fstab|group|haven|hostname|hosts*|init|ld.so.*|localtime|logcheck|machine-id|mailname|monit|mtab|" \
+        "network|nsswitch.conf|passwd|pki|ppp|resolv*|runit|security|shadow|skel|ssl|sv|systemd|udev|ufw|xdg)"
+
+static void add_file(const struct inspection *in, json_t *files, const char *path)
+{
+        struct stat st;
+
+        if (inspect_stat(in, path, &st) && S_ISREG(st.st_mode))
+                json_object_set_new(files, path, json_true());
+}
+
+/* The processes are not consulted, so that all nodes get the same result. */
+static json_t *list_program_files(const struct inspection *in, const struct program *p)
+{
+        json_t *files = json_object();
+
+        add_file(in, files, json_get_string(p->unit, "FragmentPath"));
+        add_file(in, files, json_get_string(p->unit, "SourcePath"));
+        for (size_t i = 0; i < json_array_size(p->argv); i++)
+                if (fnmatch("/@(bin|lib|opt|sbin|usr)/*", string_at(p->argv, i), FNM_EXTMATCH) == 0)
+                        add_file(in, files, string_at(p->argv, i));
+        return files;
+}
+
+void inventory_find_packages(const struct inspection *in, struct program *p)
+{
+        json_auto_t *question =
+                json_pack("[I, o]", (json_int_t)packages_get_generation(), list_program_files(in, p));
+        const char *name;
+        json_t *unused;
+
+        /* The answer takes a search through the lists of all packages. */
+        if (!json_equal(question, json_object_get(p->memory, "question"))) {
+                json_object_set(p->memory, "question", question);
+                json_object_set_new(p->memory, "packages", packages_find_own(json_array_get(question, 1)));
+        }
+        json_object_update(p->packages, json_object_get(p->memory, "packages"));
+        json_object_foreach(p->packages, name, unused)
+        {
+                packages_add_paths(name, p->package_paths);
+        }
+}
+
+bool inventory_is_own_configuration(const char *path)
+{
+        return text_starts_with(path, "/etc/") && !TEXT_IS_ONE_OF(path, "/etc/default", "/etc/sysconfig") &&
+               fnmatch(SYSTEM_CONFIGURATION, path, FNM_EXTMATCH | FNM_PATHNAME | FNM_LEADING_DIR) != 0;
+}
+
+static void add_own_configuration(json_t *found, json_t *paths)
+{
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(paths, path, unused)
+        {
+                if (inventory_is_own_configuration(path) && !inventory_find_enclosing(found, path))
+                        json_object_set_new(found, path, json_true());
+        }
+}
+
+json_t *inventory_list_configuration(const struct program *p)
+{
+        const json_t *of_unit = json_object_get(p->unit, "ConfigurationDirectory");
+        json_t *found = json_object(), *unused;
+        const char *name;
+
+        for (size_t i = 0; i < json_array_size(of_unit); i++)
+                json_object_set_new(found, PATH_FORMAT("/etc/%s", string_at(of_unit, i)), json_true());
+        add_own_configuration(found, p->package_paths);
+        json_object_foreach(p->packages, name, unused)
+        {
+                json_auto_t *files = packages_list_configuration(name);
+                add_own_configuration(found, files);
+        }
+        return found;
+}
+
+/* `text` can contain NULs, and is followed by one. */
+static void add_embedded_paths(json_t *found, const char *text, size_t size)
+{
+        for (const char *at = text;
+             json_object_size(found) < EMBEDDED_MAX && (at = memchr(at, '/', size - (size_t)(at - text)));) {
+                size_t length = strspn(at, PATH_CHARACTERS), n = length;
+                while (n > 0 && at[n - 1] == '/')
+                        n--;
+                if ((at == text || strchr("\"' =>", at[-1])) && n > strlen("/srv") &&
+                    !memmem(at, n, "/..", 3))
+                        json_object_set_new(found, PATH_FORMAT("%.*s", (int)n, at), json_true());
+                at += length;
+        }
+}
+
+/* Returns whether the paths in the file say nothing about the program, as with a shell. files.c reads those in /etc. */
+static bool is_generic(const struct program *p, const char *path)
+{
+        return path_is_within(path, "/etc") ||
+               fnmatch("@(?(ba|da)sh|env|perl*|php*|python*|ruby*)", basename(path), FNM_EXTMATCH) == 0 ||
+               (json_object_size(p->packages) == 0 && fnmatch("?(/usr)/?(s)bin/*", path, FNM_EXTMATCH) == 0);
+}
+
+json_t *inventory_list_embedded_paths(const struct inspection *in, const struct program *p)
+{
+        const char *directory = p->unit ? json_get_string(p->unit, "WorkingDirectory")
+                                        : json_get_string(p->settings, "directory");
+        json_t *found = json_object(), *value;
+        const char *name;
+        struct stat st;
+
+        json_object_foreach(p->environment, name, value)
+        {
+                add_embedded_paths(found, json_string_value(value), json_string_length(value));
+        }
+        for (size_t i = 0; i < json_array_size(p->argv); i++) {
+                const char *word = string_at(p->argv, i),
+                           *path = word[0] == '/' ? word : PATH_FORMAT("%s/%s", directory, word);
+                auto_free char *code = NULL;
+                add_embedded_paths(found, word, strlen(word));
+                if (is_generic(p, path) || !inventory_is_local(in, path) || !inspect_stat(in, path, &st) ||
+                    !S_ISREG(st.st_mode) || st.st_size > CODE_SIZE_MAX)
+                        continue;
+                ssize_t n = file_read_all(path, CODE_SIZE_MAX, &code);
+                if (n > 0)
+                        add_embedded_paths(found, code, (size_t)n);
+        }
+        return found;
+}
+
+json_t *inventory_list_needed_packages(const struct program *p, const json_t *files)
+{
+        json_t *packages = packages_find_needed(json_get_string(p->unit, "FragmentPath"), files);
+
+        json_object_update(packages, p->packages);
+        return packages;
+}
+
+json_t *inventory_describe_packages(const struct inspection *in, const struct program *p)
+{
+        json_t *packages = inventory_list_needed_packages(p, p->paths), *unused;
+        const char *name;
+
+        json_object_foreach(packages, name, unused)
+        {
+                bool is_own = json_object_get(p->packages, name);
+                json_object_set_new(
+                        packages, name,
+                        json_pack("{s:b, s:s, s:s, s:s, s:o*}", "is_own", is_own, "version",
+                                  packages_get_version(name), "state", packages_get_state(name), "damaged",
+                                  packages_find_damage(name, json_object_get(in->request, "provided")),
+                                  "changed", is_own ? packages_list_changed_configuration(name) : NULL));
+        }
+        return packages;
+}
