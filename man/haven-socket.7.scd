@@ -62,6 +62,7 @@ In *events*, *count* is the number of most recent events (0 to 1000, default 20)
   each node.
 - With *group* and *node*, the case is a "move". If that is not possible, the object has the reason in *refused* and *code*.
 - If a standby or move would be refused without *force*, the object has the reason in *refused*, and the affected groups in *stops*.
+- An entry of *moves* has *leaves\_behind* if the group has directories with data that nothing replicates.
 
 ## Commands
 

@@ -581,6 +581,20 @@ static void print_failure(const struct styled_output *out, const struct view_gro
                 print_line(out->to, indent, "last error on this node: %s", g->failure);
 }
 
+static void print_data_at_risk(const struct styled_output *out, const struct view *v, const char *group,
+                               int indent)
+{
+        for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++) {
+                if (strcmp(p->group, group) != 0)
+                        continue;
+                if (strcmp(p->code, "state-not-replicated") == 0)
+                        print_line(out->to, indent, "would leave behind: %s", strchrnul(p->object, '/'));
+                else if (strcmp(p->code, "state-saved-at-stop") == 0)
+                        print_line(out->to, indent, "would lose: all changes that are not yet saved to %s",
+                                   strchrnul(p->object, '/'));
+        }
+}
+
 static void print_failover_forecast(const struct styled_output *out,
                                     const struct view_failover_forecast *forecast, int indent)
 {
@@ -644,7 +658,8 @@ static void print_plain_resources(const struct styled_output *out, const struct 
         fputc('\n', out->to);
 }
 
-static void print_group(const struct styled_output *out, const struct view_group *g, int width, bool plain)
+static void print_group(const struct styled_output *out, const struct view *v, const struct view_group *g,
+                        int width, bool plain)
 {
         char age[AGE_TEXT_SIZE];
         int indent = 2 + width + 2 + 8 + 2;
@@ -672,6 +687,7 @@ static void print_group(const struct styled_output *out, const struct view_group
                 print_group_checks(out, g, indent);
         print_replicas(out, g, indent);
         print_failover_forecast(out, &g->forecast, indent);
+        print_data_at_risk(out, v, g->name, indent);
         print_why_group_cannot_freeze(out, &g->freezing, indent);
 }
 
@@ -786,7 +802,7 @@ static void print_status(const struct view *v, bool verbose, bool colour, FILE *
         view_print_problems(&p, v);
         print_heading(&p, "groups");
         for (int i = 0; i < v->group_count; i++)
-                print_group(&p, &v->group[i], width, !verbose && is_group_plain(v, &v->group[i]));
+                print_group(&p, v, &v->group[i], width, !verbose && is_group_plain(v, &v->group[i]));
         if (v->group_count == 0)
                 fputs("  no group is configured\n", to);
         fputc('\n', to);

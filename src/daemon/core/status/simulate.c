@@ -9,6 +9,7 @@
 #include "cluster/preview.h"
 #include "config/parser/syntax_tree.h"
 #include "daemon/core/control/outage.h"
+#include "daemon/core/problems/problems.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -62,6 +63,19 @@ static uint8_t predict_target_node(const struct core *core, const struct placeme
         return NODE_NONE;
 }
 
+/* Returns the paths of the group's data that nothing replicates, or NULL if there are none. */
+static json_t *list_unreplicated_paths(const struct core *core, const char *group)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+        json_auto_t *paths = json_array();
+
+        for (size_t i = 0; i < list->count; i++)
+                if (strcmp(list->item[i].code, "state-not-replicated") == 0 &&
+                    strcmp(list->item[i].group, group) == 0)
+                        json_array_append_new(paths, view_json_string(strchrnul(list->item[i].object, '/')));
+        return json_array_size(paths) > 0 ? json_incref(paths) : NULL;
+}
+
 static json_t *moves_to_json(const struct core *core, const struct placement *to, uint64_t lost, bool quorum)
 {
         json_t *moves = json_array();
@@ -73,9 +87,13 @@ static json_t *moves_to_json(const struct core *core, const struct placement *to
                 uint8_t from = group_owner(core, g),
                         node = quorum ? predict_target_node(core, to, g, lost, &why) : NODE_NONE;
                 if (!group->everywhere && from != node)
-                        json_array_append_new(moves, json_pack("{s:s, s:s, s:s, s:s}", "group", group->name,
-                                                               "from", node_name_or_empty(core, from), "to",
-                                                               node_name_or_empty(core, node), "why", why));
+                        json_array_append_new(
+                                moves,
+                                json_pack("{s:s, s:s, s:s, s:s, s:o*}", "group", group->name, "from",
+                                          node_name_or_empty(core, from), "to",
+                                          node_name_or_empty(core, node), "why", why, "leaves_behind",
+                                          node == NODE_NONE ? NULL
+                                                            : list_unreplicated_paths(core, group->name)));
         }
         return moves;
 }

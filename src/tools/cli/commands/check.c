@@ -15,6 +15,7 @@
 #include "config/resource/freeze.h"
 #include "config/resource/replicas.h"
 #include "state/paths.h"
+#include "tools/cli/check/state.h"
 #include "tools/cli/offline.h"
 
 #include <limits.h>
@@ -546,6 +547,7 @@ enum cli_status command_check(const struct command *command, const struct argume
                 }
                 print_watch_sections(c);
                 warn_if_reload_slow(c);
+                cli_check_state(c, a->socket);
         }
         return CLI_OK;
 }

@@ -153,6 +153,10 @@ static enum cli_status predict_standby(const struct arguments *a)
                 const char *to = json_get_string(json_array_get(moves, i), "to");
                 printf("%s would %s%s\n", json_get_string(json_array_get(moves, i), "group"),
                        to[0] ? "move to " : "stop", to);
+                const json_t *left = json_object_get(json_array_get(moves, i), "leaves_behind");
+                for (size_t k = 0; k < json_array_size(left); k++)
+                        printf("  without the data in %s, which nothing replicates; see 'haven health'\n",
+                               json_string_value(json_array_get(left, k)));
         }
         if (json_object_get(found, "stops"))
                 cli_result_set("stops", json_incref(json_object_get(found, "stops")));

@@ -6,6 +6,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
+#include "tools/cli/check/state.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/json_result.h"
 
@@ -46,8 +47,10 @@ enum cli_status cli_record_group_before_move(const char *socket, struct goal *go
         auto_free struct view *v = status == CLI_OK ? cli_decode_status(answer) : NULL;
         const struct view_group *g = v ? view_find_group(v, goal->group) : NULL;
 
-        if (g)
+        if (g) {
                 goal_record_former_node(goal, g);
+                cli_warn_about_state(v, g->name);
+        }
         return status == CLI_OK && !v ? CLI_FAILED : status;
 }
 

@@ -55,7 +55,8 @@ function drawMoves(wish) {
     if (!wish.moves)
         return h("p", {}, wish.text ?? "…");
     return h("ul", {}, wish.moves.length === 0 && h("li", {}, "Nothing moves."),
-        wish.moves.map((m) => h("li", {}, h("b", {}, m.group), m.to ? ` ${m.from || "no node"} → ${m.to}` : " stops", h("small", {}, ` ${m.why}`))));
+        wish.moves.map((m) => h("li", {}, h("b", {}, m.group), m.to ? ` ${m.from || "no node"} → ${m.to}` : " stops", h("small", {}, ` ${m.why}`),
+            m.leaves_behind && h("p", { class: "broken" }, `The data in ${m.leaves_behind.join(", ")} stays behind.`))));
 }
 
 function drawWish() {
