@@ -1,0 +1,39 @@
+/* The settings of the resource type `volume`, and the limits that its driver shares with haven-volume. */
+#pragma once
+
+#include "config/resource_type.h"
+
+#define VOLUME_PATHS_MAX  32
+#define VOLUME_GROUP_SIZE 128
+#define VOLUME_HASHES_SIZE                                                                                   \
+        (VOLUME_PATHS_MAX * 9 + 1) /* text_hash() of each path, in hexadecimal, with a space. */
+#define VOLUME_OWNERS_SIZE 480
+/* This is not in havend's run directory, which the removal of the package deletes with all that is mounted in it. */
+#define VOLUME_RUN_DIR "/run/haven-volumes"
+/* This file exists in a volume's state directory while the volume might hold a path. */
+#define VOLUME_IN_USE_FILE "volume-in-use"
+#define VOLUME_MIRROR_ADVICE                                                                                 \
+        "use a mirror, which can lose the last 5 s of acknowledged writes and skips databases"
+
+struct volume_settings {
+        char **paths;
+        int64_t size; /* 0 if haven chooses it. */
+        char volume_group[VOLUME_GROUP_SIZE];
+        int port, link;
+};
+_Static_assert(sizeof(struct volume_settings) <= RESOURCE_PRIVATE_SIZE,
+               "the settings must fit in a resource");
+
+/* Returns all zeros for a resource of another type. */
+static inline const struct volume_settings *config_as_volume(const struct config_resource *r)
+{
+        static const struct volume_settings none;
+
+        return r->kind == RESOURCE_VOLUME ? RESOURCE_PRIVATE(const struct volume_settings, r) : &none;
+}
+
+/* Returns the NULL-terminated paths of a volume, and an empty list for a resource of another type. */
+char *const *config_volume_paths(const struct config_resource *r);
+/* Returns false, and explains why on `to`, if the configuration lacks a volume that holds data on this node. Its
+ * services would start on empty directories. Reads `data_dir`, and so can block. */
+bool config_keeps_used_volumes(const struct config *c, const char *data_dir, FILE *to);

@@ -1,0 +1,99 @@
+/* Searches /proc for the users of a directory (users.h). */
+#include "storage/volume/users.h"
+
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
+#include "base/system/mount_table.h"
+#include "base/text.h"
+#include "storage/volume/volume.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define MOUNT_TABLE_SIZE_MAX (16 * MIB)
+
+/* The name is compared first, because other files might hang. In a container, the same name is another file. */
+static bool leads_into(int at, const char *link, const char *directory, bool must_be_writable)
+{
+        char target[PATH_MAX];
+        struct stat theirs, ours;
+        ssize_t n = readlinkat(at, link, target, sizeof(target) - 1);
+
+        target[n > 0 ? n : 0] = '\0';
+        if (!path_is_within(target, directory) || fstatat(at, link, &theirs, AT_SYMLINK_NOFOLLOW) != 0 ||
+            (must_be_writable && !(theirs.st_mode & S_IWUSR)))
+                return false;
+        return fstatat(at, link, &theirs, 0) == 0 && lstat(target, &ours) == 0 &&
+               theirs.st_dev == ours.st_dev && theirs.st_ino == ours.st_ino;
+}
+
+static bool has_link_into(pid_t pid, const char *kind, const char *directory, bool must_be_writable)
+{
+        auto_closedir DIR *links = opendir(PATH_FORMAT("/proc/%d/%s", pid, kind));
+
+        for (const struct dirent *e; links && (e = directory_next(links));)
+                if (leads_into(dirfd(links), e->d_name, directory, must_be_writable))
+                        return true;
+        return false;
+}
+
+static bool has_terminal(pid_t pid)
+{
+        char text[256];
+        int terminal;
+
+        (void)file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text));
+        const char *rest = strrchr(text, ')');
+        return rest && sscanf(rest, ") %*c %*d %*d %*d %d", &terminal) == 1 && terminal != 0;
+}
+
+/* The table names the source of a bind mount relative to its file system, so the last two components are compared. */
+static bool has_bind_mount(pid_t pid, const char *directory)
+{
+        const char *ending = memrchr(directory, '/', (size_t)(strrchr(directory, '/') - directory));
+        auto_free char *table = NULL;
+
+        if (!ending ||
+            file_read_all(PATH_FORMAT("/proc/%d/mountinfo", pid), MOUNT_TABLE_SIZE_MAX, &table) <= 0)
+                return false;
+        (void)mount_unescape_path(table);
+        return strstr(table, PATH_FORMAT("%s ", ending)) || strstr(table, PATH_FORMAT("%s/", ending));
+}
+
+bool users_include(pid_t pid, const char *directory, enum directory_use use)
+{
+        if (leads_into(AT_FDCWD, PATH_FORMAT("/proc/%d/cwd", pid), directory, false) &&
+            (use == USE_ANY || !has_terminal(pid)))
+                return true;
+        return has_link_into(pid, "fd", directory, use != USE_ANY) ||
+               (use != USE_WRITING && has_link_into(pid, "map_files", directory, use != USE_ANY)) ||
+               (use == USE_WRITING_INDIRECTLY && has_bind_mount(pid, directory));
+}
+
+size_t users_find(const char *directory, enum directory_use use, pid_t ret_pid[static USERS_MAX])
+{
+        auto_closedir DIR *all = opendir("/proc");
+        size_t count = 0;
+        uint32_t pid;
+
+        volume_require(all != NULL, "read /proc");
+        for (const struct dirent *e; count < USERS_MAX && (e = directory_next(all));)
+                if (number_parse_u32(e->d_name, &pid) && (pid_t)pid != getpid() &&
+                    users_include((pid_t)pid, directory, use))
+                        ret_pid[count++] = (pid_t)pid;
+        return count;
+}
+
+const char *users_describe(pid_t pid)
+{
+        static char text[64];
+        char name[32];
+
+        (void)file_read_line(PATH_FORMAT("/proc/%d/comm", pid), name, sizeof(name));
+        text_format(text, sizeof(text), "%s (pid %d)", name, pid);
+        return text;
+}
