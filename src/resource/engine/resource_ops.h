@@ -321,6 +321,11 @@ const char *resource_begin_pause(struct resource *r);
 void resource_end_pause(struct resource *r);
 /* Returns the progress of the last of these two calls. After RESOURCE_PAUSE_FAILED, `*ret_why` is the reason. */
 enum resource_pause resource_get_pause(const struct resource *r, const char **ret_why);
+/* Returns true if a pause would interrupt no start or stop. */
+bool resource_is_group_settled(const struct resource *r);
+/* Stops the services after the starting resource `r` that were started outside haven. Call this function until it
+ * returns true. */
+bool resource_stop_stray_services(struct resource *r);
 /* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
 const struct config_group *resource_find_group(const struct resource *r);
 /* Returns true if `node` is one of the nodes of the resource's group. */
