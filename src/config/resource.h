@@ -76,6 +76,11 @@ static inline bool resource_kind_is_database(enum resource_type_id kind)
         return kind == RESOURCE_POSTGRESQL || resource_kind_is_semisync(kind);
 }
 
+static inline bool resource_kind_uses_drbd(enum resource_type_id kind)
+{
+        return kind == RESOURCE_DRBD || kind == RESOURCE_VOLUME;
+}
+
 /* Returns the settings of a director, or NULL for a resource of another type. */
 static inline struct config_director *config_director_of(const struct config_resource *r)
 {

@@ -2,6 +2,7 @@
 #include "config/resource_type.h"
 
 #include "config/parser/argv.h"
+#include "resource/types/volume/settings.h"
 
 #include <string.h>
 
@@ -67,6 +68,8 @@ const char *config_replicated_path(const struct config_resource *r)
 
 int config_replication_port(const struct config_resource *r)
 {
+        if (r->kind == RESOURCE_VOLUME)
+                return config_as_volume(r)->port;
         return r->kind == RESOURCE_DRBD ? r->drbd.port : config_as_database(r)->port;
 }
 

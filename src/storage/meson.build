@@ -1,3 +1,4 @@
 subdir('mount')
 subdir('gluster')
 subdir('nfs')
+subdir('volume')

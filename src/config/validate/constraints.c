@@ -627,11 +627,13 @@ static const struct config_group *find_database_group(struct config_tree *t, con
                         group->name, group->reads);
                 return NULL;
         }
-        if (config_replicated_resource(&c->group[o])->kind == RESOURCE_DRBD) {
+        if (resource_kind_uses_drbd(config_replicated_resource(&c->group[o])->kind)) {
                 config_error(t, config_setting_location(t, group, "reads"),
                              "group %s: reads = %s requires a readable database replica, but the replica of "
-                             "drbd %s is not readable; remove the 'reads' setting",
-                             group->name, group->reads, config_replicated_resource(&c->group[o])->name);
+                             "%s %s is not readable; remove the 'reads' setting",
+                             group->name, group->reads,
+                             config_resource_type_name(config_replicated_resource(&c->group[o])->kind),
+                             config_replicated_resource(&c->group[o])->name);
                 return NULL;
         }
         return &c->group[o];

@@ -14,6 +14,7 @@
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
+#include "resource/types/volume/settings.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -49,6 +50,11 @@ static int read_config(struct core *core)
         bool good;
 
         core->config = config_load_lenient(core->options.config, config_error_to_stderr, NULL, &good);
+        if (core->config && path_database_state_dir(core->options.state_dir, core->data_dir) == 0 &&
+            !config_keeps_used_volumes(core->config, core->data_dir, stderr)) {
+                config_free(core->config);
+                core->config = NULL;
+        }
         if (!core->config)
                 core->config = load_last_config(&core->options, &good);
         if (!core->config)

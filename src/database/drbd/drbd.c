@@ -60,9 +60,12 @@ static int drbd_disk_is_blank(const char *path, bool whole)
 
 /* --- The engine --- */
 
-#define CONNECT_RETRY_MS   2000  /* Interval between connection attempts. */
-#define REFUSED_RETRY_MS   10000 /* Interval between attempts after DRBD has refused the replica. */
-#define DEVICE_UP_RETRY_MS 5000
+#define CONNECT_RETRY_MS    2000  /* Interval between connection attempts. */
+#define REFUSED_RETRY_MS    10000 /* Interval between attempts after DRBD has refused the replica. */
+#define DEVICE_UP_RETRY_MS  5000
+#define SHOW_INTERVAL_MS    10000
+#define RESTORE_RETRY_MS    2000
+#define FIRST_CONNECTION_MS 20000
 /* Interval between attempts to read the DRBD metadata of an unusable disk. */
 #define METADATA_PROBE_INTERVAL_MS 3000
 #define COMMAND_ATTEMPTS_MAX       5 /* Failures in a row before haven gives up on an action. */
@@ -261,6 +264,12 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
                 drbd->probe_next = 0;
                 return true;
         }
+        if (strcmp(name, "show") == 0) {
+                drbd->unsafe_options = good && drbd->state.disk == DRBD_DISK_UP_TO_DATE &&
+                                       drbd_is_peer_connected(drbd) &&
+                                       !drbd_options_are_safe(d->job.output_tail);
+                return true;
+        }
         if (strncmp(name, "lv", 2) == 0) {
                 drbd_snapshot_handle_job_result(d, &drbd->snapshot, drbd->state.out_of_sync_bytes);
                 return true;
@@ -340,6 +349,32 @@ static bool is_rate_limited(uint64_t *next, unsigned pause)
         return false;
 }
 
+/* Declares the two blank disks of a new volume equal. That needs a connection. Without one, the promotion is forced, and
+ * DRBD later copies every block. */
+static enum data_step_result skip_initial_sync(struct data_context *d, struct drbd_engine *drbd)
+{
+        const struct drbd_state *s = &drbd->state;
+        char *argv[] = {drbd->setup.drbdsetup, "new-current-uuid", drbd->setup.device, "--clear-bitmap",
+                        NULL};
+
+        if (!drbd->setup.is_volume || !drbd->never_synced || drbd->has_existing_data ||
+            d->desired.begin == DATA_START_VERIFIED || !s->exists || s->primary ||
+            s->disk != DRBD_DISK_INCONSISTENT)
+                return DATA_STEP_NEXT;
+        if (drbd->first_connection_deadline == 0)
+                drbd->first_connection_deadline = data_now_ms() + FIRST_CONNECTION_MS;
+        if (data_now_ms() > drbd->first_connection_deadline)
+                return DATA_STEP_NEXT;
+        if (s->connection != DRBD_CONNECTED || s->peer_disk != DRBD_DISK_INCONSISTENT) {
+                data_set_status(d, "waiting for DRBD to connect to %s on port %u", drbd_peer_name(d),
+                                d->settings.port);
+                return DATA_STEP_PENDING;
+        }
+        if (!d->promoting && !data_role_enter_epoch(d))
+                return DATA_STEP_FAILED;
+        return data_job_start_step(d, "new-current-uuid", argv, NULL);
+}
+
 static enum data_step_result promote_device(struct data_context *d, struct drbd_engine *drbd,
                                             enum drbd_action action)
 {
@@ -365,6 +400,25 @@ static bool has_changed_since_probe(const struct drbd_engine *drbd)
         return a->exists != b->exists || a->primary != b->primary || a->disk != b->disk ||
                a->connection != b->connection || a->peer_disk != b->peer_disk ||
                a->io_suspended != b->io_suspended;
+}
+
+/* An administrator can change the options of a running device. Only DRBD 8.4 shows the protocol as part of the state. */
+static enum data_step_result enforce_safe_options(struct data_context *d, struct drbd_engine *drbd)
+{
+        char *show[] = {drbd->setup.drbdsetup, "show", d->settings.resource, NULL};
+
+        if (!drbd->state.primary || drbd->state.disk != DRBD_DISK_UP_TO_DATE || !drbd_is_peer_connected(drbd))
+                return DATA_STEP_DONE;
+        if (!is_rate_limited(&drbd->show_next, SHOW_INTERVAL_MS))
+                return data_job_start_step(d, "show", show, NULL);
+        if (!(drbd->state.asynchronous || drbd->unsafe_options) ||
+            is_rate_limited(&drbd->restore_next, RESTORE_RETRY_MS))
+                return DATA_STEP_DONE;
+        data_log_event(
+                d,
+                "DRBD's protocol or fencing policy was changed outside haven, so a failover could lose writes; restoring the options");
+        drbd->show_next = 0;
+        return start_drbdadm(d, "adjust", NULL);
 }
 
 static enum data_step_result handle_steady_state(struct data_context *d, struct drbd_engine *drbd)
@@ -405,7 +459,7 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
                 data_set_status(d, "replicating from %s", peer);
         else
                 data_set_status(d, "replica; resynchronizing from %s, %llu MB remaining", peer, missing);
-        return DATA_STEP_DONE;
+        return enforce_safe_options(d, drbd);
 }
 
 static enum data_step_result resolve_split_brain(struct data_context *d, struct drbd_engine *drbd)
@@ -500,8 +554,8 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
                 data_set_status(d, "cannot read the state of the DRBD device; retrying");
                 return DATA_STEP_PENDING;
         }
-        if (goal == DATA_GOAL_DOWN && !drbd->state.exists)
-                return handle_steady_state(d, drbd);
+        if (goal == DATA_GOAL_DOWN)
+                return drbd->state.exists ? DATA_STEP_NEXT : handle_steady_state(d, drbd);
         if (drbd->needs_adjust && drbd->state.exists && !desired.stay_disconnected &&
             !(desired.in_sync_set && drbd->state.connection == DRBD_STANDALONE))
                 return start_drbdadm(d, "adjust", NULL);
@@ -509,7 +563,7 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
         /* DRBD expects its metadata at the end of the disk. check-resize moves it there if the disk has
          * grown. */
-        if (!drbd->probed && !drbd->state.exists && !drbd->resize_checked)
+        if (!drbd->probed && !drbd->state.exists && !drbd->resize_checked && !drbd->setup.is_volume)
                 return start_drbdadm(d, "check-resize", NULL);
         if (!drbd->probed && (!drbd->state.exists || drbd->state.disk >= DRBD_DISK_INCONSISTENT))
                 return start_metadata_probe(d, drbd);
@@ -561,6 +615,10 @@ static enum data_step_result serve(struct data_context *d)
 
 static enum data_step_result promote(struct data_context *d)
 {
+        enum data_step_result step = skip_initial_sync(d, drbd_get_engine(d));
+
+        if (step != DATA_STEP_NEXT)
+                return step;
         if (!drbd_get_engine(d)->state.primary || !data_role_has_newer_epoch(d))
                 return plan_and_execute(d, DATA_GOAL_PRIMARY);
         return update_sync_set(d) == DATA_STEP_NEXT && data_role_enter_epoch(d) ? DATA_STEP_PENDING

@@ -39,6 +39,7 @@ struct drbd_state {
         bool io_pending;   /* The local disk has pending requests. */
         /* `disk` is DRBD_DISK_DETACHED, but DRBD can still write its metadata to the disk. */
         bool detaching;
+        bool asynchronous; /* An administrator has changed the protocol, so writes do not wait for the peer's disk. */
         enum drbd_disk_state disk, peer_disk;
         enum drbd_connection_state connection;
         uint64_t out_of_sync_bytes; /* Bytes that DRBD knows to be out of sync. */
@@ -50,6 +51,9 @@ struct drbd_state {
 void drbd_state_parse_events(const char *text, struct drbd_state *ret_state);
 /* Parses the contents of /proc/drbd. DRBD 8.4 reports its whole state there, so no program has to be run. */
 void drbd_state_parse_proc(const char *text, unsigned minor, struct drbd_state *ret_state);
+
+/* Returns true if, according to the output of `drbdsetup show`, every write waits for the peer or for haven. */
+bool drbd_options_are_safe(const char *text);
 
 /* DRBD gives the data a new generation identifier each time that one node continues without the other. It
  * also keeps the three preceding identifiers. */
@@ -131,6 +135,7 @@ struct drbd_resource_file {
         const char *program; /* Path of haven-drbd; must not contain shell metacharacters. */
         const char *socket;  /* Socket that haven-drbd connects to; must not contain shell metacharacters. */
         uint8_t peer;        /* Node index of the peer; DATA_NO_NODE if there is none. */
+        bool is_volume;      /* See struct drbd_setup. */
         const char *secret;  /* Shared secret with which the nodes authenticate each other. */
 };
 #define DRBD_RESOURCE_FILE_MAX 4096
@@ -154,6 +159,9 @@ struct drbd_setup {
                 socket[DATA_PATH_SIZE + 8];
         /* The resource file has changed, so the kernel may still use the old configuration. */
         bool config_changed;
+        /* haven-volume has provided the disk. The metadata then has a device of its own, and a blank disk is known to
+         * have nothing that is worth a synchronization. */
+        bool is_volume;
 };
 /* Finds DRBD's programs and writes its configuration files. Returns false with the error in the status
  * text. On entry, d->settings.data is the path of the DRBD device. The function replaces it with the

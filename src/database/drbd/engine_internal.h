@@ -20,6 +20,8 @@ struct drbd_engine {
         uint64_t stale_since;     /* Time since which the node has had no current cluster state, or 0. */
         uint64_t detach_deadline; /* End of the wait for the detach that is in progress, or 0. */
 
+        uint64_t show_next, restore_next;
+        bool unsafe_options;    /* The last `drbdsetup show` has shown an option that can lose writes. */
         bool needs_adjust;      /* The kernel uses an outdated configuration. */
         bool probed;            /* get-gi has read the metadata, so the next four fields are valid. */
         bool has_metadata;      /* The disk has DRBD metadata. */
@@ -35,11 +37,13 @@ struct drbd_engine {
         bool wrote_alone; /* get-gi has shown a data generation that the peer does not have. */
         bool attached;    /* The disk has been attached since the device was created. */
         uint64_t connect_next, up_next, probe_next;
-        unsigned failure_count;     /* Consecutive failed commands. */
-        unsigned failed_promotions; /* Consecutive failed promotions. */
-        bool detached;              /* haven detached the disk; the disk has not failed. */
-        bool needs_mkfs;            /* A file system must be created before the device is used. */
-        bool resize_checked;        /* check-resize has run since the last get-gi. */
+        uint64_t
+                first_connection_deadline; /* Until then, the first promotion of a volume waits for the peer. */
+        unsigned failure_count;            /* Consecutive failed commands. */
+        unsigned failed_promotions;        /* Consecutive failed promotions. */
+        bool detached;                     /* haven detached the disk; the disk has not failed. */
+        bool needs_mkfs;                   /* A file system must be created before the device is used. */
+        bool resize_checked;               /* check-resize has run since the last get-gi. */
         struct drbd_snapshot snapshot;
         struct drbd_refusal refusal;
 };

@@ -219,7 +219,9 @@ static bool is_resuming_io(const struct data_context *d)
 static void report_peer_state(struct data_context *d, const struct drbd_engine *drbd)
 {
         const uint64_t peer = UINT64_C(1) << drbd->setup.peer;
-        const bool linked = drbd_is_peer_connected(drbd);
+        /* With unsafe options, the peer counts as absent. It leaves the synchronous set unless they are restored in time. */
+        const bool linked = drbd_is_peer_connected(drbd) &&
+                            !(drbd->state.primary && (drbd->state.asynchronous || drbd->unsafe_options));
         struct data_replica_progress *f = &d->observed.replica[drbd->setup.peer];
 
         if (linked || (drbd->state.primary && drbd->state.io_suspended) ||

@@ -120,6 +120,7 @@ void drbd_state_parse_proc(const char *text, unsigned minor, struct drbd_state *
                                                  .primary = strcmp(role, "Primary") == 0,
                                                  .peer_primary = strcmp(peer, "Primary") == 0,
                                                  .io_suspended = flags[1] == 's',
+                                                 .asynchronous = strstr(line, " A ") || strstr(line, " B "),
                                                  .disk = parse_disk_state(disk),
                                                  .detaching = is_detaching(disk),
                                                  .peer_disk = parse_disk_state(peer_disk),
@@ -131,6 +132,16 @@ void drbd_state_parse_proc(const char *text, unsigned minor, struct drbd_state *
                 ret_state->io_pending = pending && strtoul(pending + strlen(" lo:"), NULL, 10) != 0;
                 return;
         }
+}
+
+bool drbd_options_are_safe(const char *text)
+{
+        char protocol[VALUE_SIZE] = "C", fencing[VALUE_SIZE] = "";
+
+        for (const char *at = text; *at; at += strcspn(at, "\n"), at += *at == '\n')
+                if (sscanf(at, " protocol %63[^;]", protocol) != 1)
+                        (void)sscanf(at, " fencing %63[^;]", fencing);
+        return strcmp(protocol, "C") == 0 && strcmp(fencing, "resource-and-stonith") == 0;
 }
 
 bool drbd_generations_parse(const char *text, uint64_t ret_generation[static DRBD_GENERATION_COUNT])

@@ -100,7 +100,11 @@ size_t drbd_resource_file_format(const struct data_settings *s, const struct drb
                 return 0;
         append_format(&f, DRBD_RESOURCE_FILE_HEADER ", which is where to change it.\nresource %s {\n",
                       s->resource);
-        append_format(&f, "    device %s;\n    disk \"%s\";\n    meta-disk internal;\n", d->device, s->disk);
+        append_format(&f, "    device %s;\n    disk \"%s\";\n", d->device, s->disk);
+        if (d->is_volume)
+                append_format(&f, "    meta-disk \"%s.meta\";\n", s->disk);
+        else
+                append_format(&f, "    meta-disk internal;\n");
         append_options(&f, d);
         append_handlers(&f, d);
         append_node(&f, s, d, s->self, d->host);

@@ -7,6 +7,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "database/error_text.h"
+#include "resource/types/volume/settings.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -135,6 +136,7 @@ static bool write_config_files(struct data_context *d, struct drbd_setup *setup)
                                                 .program = program,
                                                 .socket = setup->socket,
                                                 .peer = setup->peer,
+                                                .is_volume = setup->is_volume,
                                                 .secret = secret};
         setup->version = file.version;
         if (file.version < 8)
@@ -177,6 +179,7 @@ bool drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
         *strrchr(d->settings.data, '/') = '\0';
         text_format(setup->socket, sizeof(setup->socket), "%s/ask", d->settings.data);
         find_peer(d, setup);
+        setup->is_volume = path_is_within(d->settings.disk, VOLUME_RUN_DIR);
         if (!find_program(&d->settings, "drbdadm", setup->drbdadm) ||
             !find_program(&d->settings, "drbdsetup", setup->drbdsetup))
                 return data_fail(d, "drbdadm or drbdsetup not found: install drbd-utils");

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "resource/engine/group/group.h"
 #include "resource/engine/prerequisites_probe.h"
+#include "resource/types/volume/settings.h"
 
 #include <limits.h>
 #include <sched.h>
@@ -135,6 +136,9 @@ static bool collect_provided_directories(struct prerequisites_probe *probe, cons
                         const struct config_resource *c = &config->group[g].resource[i];
                         if (g == own && c->kind == r->config.kind && strcmp(c->name, r->config.name) == 0)
                                 break;
+                        for (char *const *held = config_volume_paths(c); *held; held++)
+                                if (!add_mount_point(probe, &count, *held))
+                                        return false;
                         if (!resource_provides_directory(c, path))
                                 probe->may_have_unknown_mounts |=
                                         (g == own || earlier[g]) && resource_type_of(c)->runs_user_program;

@@ -16,6 +16,7 @@ resource_types = {
   'realserver': ['realserver.c'],
   'script': ['script.c'],
   'service': ['service.c', 'systemd_bus.c', 'unit_command.c'],
+  'volume': ['health.c', 'job.c', 'peer.c', 'primary.c', 'volume.c'],
 }
 
 resource_settings_sources = []

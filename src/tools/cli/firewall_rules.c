@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/node_overrides.h"
+#include "config/resource_type.h"
 
 #include <string.h>
 
@@ -232,7 +233,7 @@ static void open_for_nodes(struct opening *o, const char *purpose, const char *p
 static void open_for_resource(struct opening *o, const struct config_resource *r)
 {
         const char *type = config_resource_type_name(r->kind);
-        int port = r->kind == RESOURCE_MIRROR ? r->mirror.port : r->kind == RESOURCE_DRBD ? r->drbd.port : 0;
+        int port = r->kind == RESOURCE_MIRROR ? r->mirror.port : config_replication_port(r);
 
         if (resource_kind_is_database(r->kind)) {
                 port = r->database.port ? r->database.port : r->kind == RESOURCE_POSTGRESQL ? 5432 : 3306;

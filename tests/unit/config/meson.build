@@ -27,6 +27,7 @@ test('config-words', executable('test-config-words', 'words_test.c', link_with: 
                                          '-DMANUAL_ARBITERS="@0@/man/haven-arbiters.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_PROTOCOL_CHECKS="@0@/man/haven-protocol-checks.7.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_FILESYSTEM="@0@/man/haven-filesystem.5.scd"'.format(meson.project_source_root()),
+                                         '-DMANUAL_VOLUME="@0@/man/haven-volume.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_MIRROR="@0@/man/haven-mirror.5.scd"'.format(meson.project_source_root())],
                                 dependencies: [config, cmocka]))
 

@@ -145,7 +145,8 @@ static void manual_matches_the_settings_table(void **state)
                          file_text(MANUAL_FENCING),
                          file_text(MANUAL_PROTOCOL_CHECKS),
                          file_text(MANUAL_GROUPS),
-                         file_text(MANUAL_ARBITERS)};
+                         file_text(MANUAL_ARBITERS),
+                         file_text(MANUAL_VOLUME)};
         const struct config_setting *w;
 
         for (size_t i = 0; (w = schema_setting_at(i)); i++) {
@@ -162,6 +163,7 @@ static void manual_matches_the_settings_table(void **state)
                               : has_chapter(pages[10], w->section)      ? 10
                               : strcmp(w->section, "group") == 0        ? 11
                               : strncmp(w->section, "arbiter ", 8) == 0 ? 12
+                              : strcmp(w->section, "volume") == 0       ? 13
                               : alerts                                  ? 2
                               : director                                ? 6
                               : copy                                    ? 3

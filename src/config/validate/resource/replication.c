@@ -25,7 +25,13 @@ static void reject_multiple_replicated(struct config_tree *t, const struct confi
                 const struct config_resource *r = &g->resource[i];
                 if (r == copy || !config_type_is_replicated(r->kind))
                         continue;
-                if (r->kind != copy->kind && (r->kind == RESOURCE_DRBD || copy->kind == RESOURCE_DRBD))
+                if (r->kind == RESOURCE_VOLUME || copy->kind == RESOURCE_VOLUME)
+                        config_error(
+                                t, r->place,
+                                "%s %s: group %s also has %s %s, but a volume must be its group's only replicated resource; list all directories in its 'paths', and define a database server in a 'service' section",
+                                config_resource_type_name(r->kind), r->name, g->name,
+                                config_resource_type_name(copy->kind), copy->name);
+                else if (r->kind != copy->kind && (r->kind == RESOURCE_DRBD || copy->kind == RESOURCE_DRBD))
                         config_error(
                                 t, r->place,
                                 "%s %s: group %s also has %s %s, but a group can use only one kind of replication. To use the database's own replication, remove the drbd section. To use DRBD, define the database server in a 'service' section instead",
@@ -72,7 +78,7 @@ static void validate_nodes(struct config_tree *t, const struct config *c, const 
                                      "%s %s: replication requires an IP network, but node %s has only serial "
                                      "links; add an address to the node",
                                      kind, copy->name, c->node[g->node[i]].name);
-        if (g->node_count == 1 && copy->kind != RESOURCE_DRBD)
+        if (g->node_count == 1 && !resource_kind_uses_drbd(copy->kind))
                 config_warning(
                         t, copy->place,
                         "%s %s has only one node, so its data is not replicated; add a second node to the group's 'nodes' setting",

@@ -7,8 +7,10 @@
 #include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/output/secret.h"
+#include "resource/types/volume/settings.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +23,7 @@ struct config_loader {
         void *user;
         /* The following fields belong to the worker thread while it is busy. */
         char path[256];
+        char data_dir[PATH_MAX];
         struct loaded_config result;
 };
 
@@ -98,6 +101,10 @@ static void load_in_worker(void *user)
                 config_free(loaded->config);
                 loaded->config = NULL;
         }
+        if (loaded->config && !config_keeps_used_volumes(loaded->config, loader->data_dir, to)) {
+                config_free(loaded->config);
+                loaded->config = NULL;
+        }
         if (loaded->config) {
                 build_director_plans(loaded);
                 find_missing_mirror_dirs(loaded);
@@ -160,8 +167,9 @@ void config_loader_free(struct config_loader *loader)
         free(loader);
 }
 
-void config_loader_start(struct config_loader *loader, const char *path)
+void config_loader_start(struct config_loader *loader, const char *path, const char *data_dir)
 {
         text_copy(loader->path, sizeof(loader->path), path);
+        text_copy(loader->data_dir, sizeof(loader->data_dir), data_dir);
         worker_request_run(loader->worker);
 }

@@ -48,7 +48,7 @@ int config_loader_new(uv_loop_t *loop, void (*on_read)(void *user, struct loaded
 void config_loader_free(struct config_loader *loader);
 /* Starts to read the configuration file in the worker thread. Must not be called while a read is in
  * progress. */
-void config_loader_start(struct config_loader *loader, const char *path);
+void config_loader_start(struct config_loader *loader, const char *path, const char *data_dir);
 
 /* A config_error_fn that prints to the stream `user`. */
 void config_loader_print_error(void *user, const char *file, int line, const char *text);

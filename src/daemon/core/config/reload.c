@@ -693,7 +693,8 @@ static void start_next_load(const struct reload_queue *reload)
 {
         const char *candidate = CORE_RUN_PATH(reload->core, PATH_CANDIDATE_CONFIG);
 
-        config_loader_start(reload->loader, reload->first->dry_run ? candidate : reload->core->config->path);
+        config_loader_start(reload->loader, reload->first->dry_run ? candidate : reload->core->config->path,
+                            reload->core->data_dir);
 }
 
 static void on_retry_timer(uv_timer_t *timer)

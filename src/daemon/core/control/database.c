@@ -175,7 +175,7 @@ static int resolve_target_node(const struct core *core, const struct request *r,
                 return node;
         const struct config_group *g = &core->config->group[group];
         const char *name = core->config->node[node].name;
-        if (!config_replicated_resource(g) || config_replicated_resource(g)->kind == RESOURCE_DRBD)
+        if (!config_replicated_resource(g) || resource_kind_uses_drbd(config_replicated_resource(g)->kind))
                 text_format(text, size, "group %s has no postgresql, mariadb or mysql section", g->name);
         else if (!core_group_has_node(g, node))
                 text_format(text, size, "%s is not a node of group %s", name, g->name);

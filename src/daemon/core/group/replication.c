@@ -182,7 +182,7 @@ char *core_list_database_names(const struct core *core)
                 const struct config_group *g = &core->config->group[i];
                 const struct config_resource *r = config_replicated_resource(g);
                 const struct replica_view *v = engine_get_replica_view(core->engine, (int)i);
-                if (r && v && v->status.data == DATA_REPLICA_VERIFIED)
+                if (r && r->kind != RESOURCE_VOLUME && v && v->status.data == DATA_REPLICA_VERIFIED)
                         fprintf(to, "%s %s %s %s\n", g->name, config_resource_type_name(r->kind), r->name,
                                 config_replicated_path(r));
         }
@@ -277,7 +277,7 @@ static int64_t local_lag_us(const struct config_group *g, const struct replica_v
         span age = span_between(own->reported_at, instant_now());
         /* A synchronous DRBD replica has no lag, because it applies each write before acknowledging it. Only
          * the age of the report counts. */
-        if (config_replicated_resource(g)->kind == RESOURCE_DRBD)
+        if (resource_kind_uses_drbd(config_replicated_resource(g)->kind))
                 return synchronous ? age.us : -1;
         return own->status.lag == DATA_LAG_UNKNOWN ? -1 : span_add(span_ms(own->status.lag), age).us;
 }

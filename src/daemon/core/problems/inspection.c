@@ -20,6 +20,7 @@
 #include "daemon/core/problems/problems.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/types/volume/settings.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -138,7 +139,8 @@ static json_t *programs_to_json(const struct core *core, const struct config_gro
                         json_object_set_new(program, "after_program", json_boolean(after_program));
                         json_array_append_new(programs, program);
                 }
-                after_mount |= r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_OCF ||
+                after_mount |= r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_VOLUME ||
+                               r->kind == RESOURCE_OCF ||
                                (r->kind != RESOURCE_MIRROR && resource_provides_directory(r, path));
                 after_program |= resource_type_of(r)->runs_user_program;
         }
@@ -295,6 +297,8 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
                         const struct config_resource *r = &c->group[g].resource[i];
                         if (resource_provides_directory(r, path))
                                 json_array_append_new(provided, json_string(path));
+                        for (char *const *held = config_volume_paths(r); *held; held++)
+                                json_array_append_new(provided, json_string(*held));
                         runs_cron |= r->kind == RESOURCE_SERVICE &&
                                      text_has_word("cron.service crond.service", r->service.unit);
                 }

@@ -26,7 +26,7 @@ static bool needs_whole_stop_timeout(const struct resource_group *g, const struc
 
         for (size_t i = 0; g->resource[i] != r; i++) {
                 const struct config_resource *c = &g->resource[i]->config;
-                is_on_disk |= c->kind == RESOURCE_FILESYSTEM ||
+                is_on_disk |= c->kind == RESOURCE_FILESYSTEM || c->kind == RESOURCE_VOLUME ||
                               (c->kind == RESOURCE_OCF && config_ocf_manages_disk(c->ocf.agent));
         }
         return !r->config.warm && (is_on_disk || r->config.stop_timeout.us > span_s(60).us);

@@ -1,4 +1,5 @@
-/* Keeps the services after a mirror stopped while `haven mirror restore` replaces their files (mirror rule M46).
+/* Keeps the services after a mirror stopped while `haven mirror restore` replaces their files (mirror rule M46),
+ * and those after a volume while it completes a copy.
  * A pause is a restart whose second half waits. It exists only in memory, so the next haven-core starts the
  * services. */
 #include "resource/engine/group/group_internal.h"
@@ -41,7 +42,10 @@ const char *resource_begin_pause(struct resource *r)
                 if (must_pause(g->resource[i]) && !group_is_queued_for_stop(g, g->resource[i]))
                         g->stop_queue[g->stop_queue_count++] = (struct queued_stop){g->resource[i], true};
         if (g->state == GROUP_UP)
-                text_format(g->reason, sizeof(g->reason), "an operator restored files in %s", r->config.name);
+                text_format(g->reason, sizeof(g->reason), "%s %s",
+                            r->config.kind == RESOURCE_VOLUME ? "files were moved for volume"
+                                                              : "an operator restored files in",
+                            r->config.name);
         r->pause = RESOURCE_PAUSE_PENDING;
         group_begin_manual_restart(g, true);
         return NULL;
@@ -79,4 +83,25 @@ enum resource_pause resource_get_pause(const struct resource *r, const char **re
         if (r->pause == RESOURCE_PAUSE_IN_EFFECT || g->state == GROUP_UP)
                 return r->pause;
         return group_is_coming_up(g) && g->manual_restart ? RESOURCE_PAUSE_PENDING : RESOURCE_PAUSE_FAILED;
+}
+
+bool resource_is_group_settled(const struct resource *r)
+{
+        const struct resource_group *g = r->user;
+
+        return g->state == GROUP_UP || (g->held && g->state == GROUP_RESTART_BACKOFF);
+}
+
+bool resource_stop_stray_services(struct resource *r)
+{
+        const struct resource_group *g = r->user;
+
+        for (size_t i = g->count; i-- > 0 && g->resource[i] != r;) {
+                struct resource *service = g->resource[i];
+                if (service->stray && !service->config.warm && !resource_outlasts_restarts(service))
+                        resource_stop(service);
+                if (service->state == RESOURCE_STOPPING || r->state != RESOURCE_STARTING)
+                        return false;
+        }
+        return true;
 }

@@ -7,6 +7,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "config/validate/validate.h"
+#include "resource/types/volume/volume.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -97,12 +98,13 @@ static bool is_address(const struct resource *r)
 
 /* Returns true if the resource `later` depends on `earlier`, so that `later` has to be stopped while
  * `earlier` stops or starts. Normally a resource depends on all resources before it in the group. There are
- * three exceptions. Only a resource that runs in an independent resource depends on it. An address depends on nothing, and stays up as it does during a recovery. Databases,
+ * four exceptions. A volume is empty when it is added or removed, and stops the services itself to move their files.
+ * Only a resource that runs in an independent resource depends on it. An address depends on nothing, and stays up as it does during a recovery. Databases,
  * mirrors and directors do not depend on addresses, because they do not bind to the addresses of their
  * group. */
 static bool depends_on(const struct resource *later, const struct resource *earlier)
 {
-        if (is_address(later))
+        if (is_address(later) || earlier->config.kind == RESOURCE_VOLUME)
                 return false;
         if (config_resource_is_independent(&earlier->config))
                 return config_resource_runs_in(&later->config, &earlier->config);
@@ -131,7 +133,8 @@ static bool must_restart_for_dependency(const struct resource_group *g, struct r
 /* Returns true if the groups that start after the group of `r` must stop while `r` restarts. */
 static bool affects_other_groups(const struct resource *r)
 {
-        return !is_address(r) && !config_resource_is_independent(&r->config);
+        return !is_address(r) && r->config.kind != RESOURCE_VOLUME &&
+               !config_resource_is_independent(&r->config);
 }
 
 /* Replaces the group's list of resources, and queues the ones that have to stop, in their old order. Returns
@@ -401,6 +404,9 @@ int resource_group_reload(struct resource_group *g, const struct config_group *c
                            list[i]->state != RESOURCE_STARTED &&
                            !config_resource_is_independent(&config->resource[i]));
                 apply_settings_without_restart(list[i], &config->resource[i]);
+                if (fresh[i] && list[i]->config.kind == RESOURCE_VOLUME &&
+                    (g->state == GROUP_UP || group_is_coming_up(g)))
+                        volume_join_running_group(list[i], g->epoch);
         }
         bool disruptive = replace_resource_list(g, list, fresh, count);
         resource_group_mark_maintenance(g);

@@ -23,6 +23,7 @@
 #include "resource/types/database/hang_detector.h"
 #include "resource/types/database/replica_health.h"
 #include "resource/types/database/replica_switchover.h"
+#include "resource/types/volume/volume.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -671,7 +672,7 @@ static bool database_is_catching_up(struct resource *r, struct engine_epoch epoc
 
 void resource_set_replica_placement(struct resource *r, const struct replica_placement *placement)
 {
-        if (!config_type_is_replicated(r->config.kind) || !as_database_resource(r)->tick)
+        if (!resource_kind_is_database(r->config.kind))
                 return;
         if (!epoch_equal(placement->switchover, as_database_resource(r)->placement.switchover))
                 loop_timer_set_soon(as_database_resource(r)->tick);
@@ -681,6 +682,8 @@ void resource_set_replica_placement(struct resource *r, const struct replica_pla
 
 const struct replica_view *resource_get_replica_view(const struct resource *r)
 {
+        if (r->config.kind == RESOURCE_VOLUME)
+                return volume_get_replica_view(r);
         return config_type_is_replicated(r->config.kind) ? &((const struct database_resource *)r)->view
                                                          : NULL;
 }

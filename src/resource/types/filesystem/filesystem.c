@@ -75,6 +75,15 @@ static void add_other_groups_mount_points(struct variable_list *list, const stru
                                 variable_list_extend(list, point, "\n");
 }
 
+/* The cluster knows the file system of a volume by the name of the volume. */
+static const char *find_name_in_group(const struct resource *r)
+{
+        const struct config_group *g = resource_find_group(r);
+        const struct config_resource *copy = g ? config_replicated_resource(g) : NULL;
+
+        return copy && copy->kind == RESOURCE_VOLUME ? copy->name : r->config.name;
+}
+
 char **filesystem_build_environment(const struct program_resource *p, const struct agent_call *call)
 {
         const struct engine_setup *setup = &p->r.context->setup;
@@ -98,7 +107,7 @@ char **filesystem_build_environment(const struct program_resource *p, const stru
         variable_list_add(&list, "key=%s", c->filesystem.key);
         variable_list_add_lines(&list, "keycommand", c->filesystem.key_command);
         add_other_groups_mount_points(&list, p);
-        if (setup->awaits_repair && setup->awaits_repair(setup->user, p->r.group, c->name))
+        if (setup->awaits_repair && setup->awaits_repair(setup->user, p->r.group, find_name_in_group(&p->r)))
                 variable_list_add(&list, "repair=yes");
         return agent_build_helper_environment(call, "haven:filesystem", &list);
 }

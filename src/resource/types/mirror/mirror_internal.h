@@ -104,7 +104,7 @@ void mirror_update_eligibility(struct mirror_resource *m);
 
 /* Defined in resource/types/mirror/skipped_database.c. */
 #define MIRROR_DATABASE_REMEDY                                                                               \
-        "move the database out of the mirror, and replicate it with a postgresql, mariadb or mysql resource, or keep it on DRBD or a shared disk; see haven-databases(5)"
+        "replace the mirror with a volume, which replicates databases too (see haven-volume(5)); or move the database out of the mirror, and replicate it with a postgresql, mariadb or mysql resource"
 /* Fills `s->managed`. */
 void mirror_list_managed_directories(const struct mirror_resource *m, struct mirror_settings *s);
 /* On the primary, tells the other nodes whether the mirror skips a database. */

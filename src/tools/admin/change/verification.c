@@ -202,7 +202,9 @@ void admin_start_added_groups(const struct admin_session *s, const struct config
                         continue;
                 json_auto_t *response = admin_daemon_request(
                         s->run_dir, json_pack("{s:s, s:s}", "command", "start", "group", g->name), why);
-                json_array_append_new(added, json_pack("{s:s, s:o*}", "group", g->name, "error",
+                bool has_volume = g->resource_count > 0 && g->resource[0].kind == RESOURCE_VOLUME;
+                json_array_append_new(added, json_pack("{s:s, s:b, s:o*}", "group", g->name, "has_volume",
+                                                       has_volume, "error",
                                                        response ? NULL : admin_sanitize_text(why)));
         }
 }
@@ -230,6 +232,9 @@ static enum goal_state evaluate_added_groups_started(struct goal *goal, const st
                 all_started &= json_has_string(entry, "state", "started");
                 is_changing |=
                         TEXT_IS_ONE_OF(json_get_string(entry, "state"), "starting", "stopping", "unknown");
+                /* The group is blocked until both nodes have created their backing stores. */
+                is_changing |= json_is_true(json_object_get(entry, "has_volume")) &&
+                               TEXT_IS_ONE_OF(json_get_string(entry, "state"), "blocked", "stopped");
         }
         return all_started ? GOAL_REACHED : is_changing ? GOAL_PENDING : GOAL_NEEDS_OPERATOR;
 }
@@ -257,6 +262,7 @@ bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
                         admin_fail(why, "%scannot start group %s: %s; run 'haven start %s'\n", why, name,
                                    json_get_string(entry, "error"), name);
                 json_object_del(entry, "error");
+                json_object_del(entry, "has_volume");
         }
         return why[0] == '\0';
 }

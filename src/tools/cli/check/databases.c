@@ -272,7 +272,7 @@ void cli_check_databases(const struct config *c, int self)
                 const struct config_group *g = &c->group[i];
                 const struct config_resource *r = config_replicated_resource(g);
 
-                if (!r || !memchr(g->node, self, g->node_count))
+                if (!r || r->kind == RESOURCE_VOLUME || !memchr(g->node, self, g->node_count))
                         continue;
                 if (r->kind == RESOURCE_DRBD) {
                         check_drbd_prerequisites(r);

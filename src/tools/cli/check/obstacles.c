@@ -108,6 +108,8 @@ bool cli_find_missing_device(const struct config_node *n, const struct config_gr
 {
         const char *device = config_local_interface(n, config_resource_interface(r));
 
+        if (r->kind == RESOURCE_VOLUME)
+                return cli_find_volume_obstacle(r, text);
         if (device[0] && if_nametoindex(device) == 0)
                 text_format(
                         text, OBSTACLE_TEXT_SIZE,

@@ -22,3 +22,5 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
 const char *cli_get_unit_property(const char *properties, const char *name);
 /* Returns true if `address` is assigned to an interface of this machine. */
 bool cli_is_local_address(const struct ip *address);
+/* The part of cli_find_missing_device() for a volume. */
+bool cli_find_volume_obstacle(const struct config_resource *r, char text[static OBSTACLE_TEXT_SIZE]);

@@ -188,13 +188,14 @@ static void print_database_failover(const struct config *c, const struct config_
         bool weak = config_risks_split_brain(c);
 
         printf("\n  %s %s, %s on each node: ", config_resource_type_name(copy->kind), copy->name,
-               config_replicated_path(copy));
+               copy->kind == RESOURCE_VOLUME ? "a copy" : config_replicated_path(copy));
         if (g->node_count == 1) {
                 printf("no replica; the database is unavailable while its node is down, and a disk "
                        "failure loses all data\n");
                 return;
         }
-        printf("no acknowledged write is lost when a node fails");
+        printf("no %s write is lost when a node fails",
+               copy->kind == RESOURCE_VOLUME ? "synced" : "acknowledged");
         if (weak)
                 printf(", unless a network partition lets both sides accept writes (split brain), which "
                        "loses the writes of one side");

@@ -47,7 +47,7 @@ def check_stays_on_alpha(s):
 def test_replica_does_not_take_over_without_the_database(cluster, layout):
     s = site_with_database(cluster, layout)
     remedy = health.wait_problem(s.c, "mirror-path-skipped", node="alpha")["remedy"]
-    assert "DRBD" in remedy and "exclude" not in remedy
+    assert "volume" in remedy and "exclude" not in remedy
     check_stays_on_alpha(s)
     s.c.power_cut("alpha")
     wait_blocked(s)
@@ -86,7 +86,7 @@ def test_mirror_of_a_database_directory_says_so(cluster, from_the_start):
     else:
         s = site_with_database(cluster, path=".")
     problem = health.wait_problem(s.c, "mirror-replica-ineligible", node="beta")
-    assert "is itself a database" in problem["cause"] and "DRBD" in problem["remedy"] and "wait" not in problem["remedy"]
+    assert "is itself a database" in problem["cause"] and "volume" in problem["remedy"] and "wait" not in problem["remedy"]
     check_stays_on_alpha(s)
 
 

@@ -1,0 +1,100 @@
+haven-volume(5)
+
+# NAME
+
+haven-volume - synchronous replication of existing directories
+
+# DESCRIPTION
+
+A *volume* replicates directories between the two nodes of a group. haven creates a backing store on each node, joins the two with DRBD,
+creates an ext4 file system, and mounts each directory from it on the active node. _data.md_ is the guide.
+
+A failover loses no write that a program has synced. haven flushes all other writes once a second, so they reach the replica within 5 s
+unless they exceed the speed of the disks or the link; the problem *volume-lagging* reports that.
+
+Both nodes need _drbd-utils_ and the kernel module *drbd*, so a volume does not work in a container. The cluster needs a witness or another
+strong arbiter, but no fence device. The rules for DRBD in *haven-databases*(5) apply to a volume.
+
+# SECTIONS
+
+## volume
+
+A group can have one *volume* _NAME_ section, which starts before its other resources. Such a group has no *filesystem*, *drbd* or database
+section: a database server on a volume is a *service*. _NAME_ must be unique on each node.
+
+*paths* = _LIST_
+	Up to 32 directories. They must not overlap, lead through a symbolic link, be a mount point or contain one. Each becomes a mount
+	point, so a file cannot be renamed or linked from one to another. A missing directory is created. Default: none.
+
+*size* = _SIZE_
+	The size of the backing store on each node, at least 32M. With 0, a new volume gets twice the size of its data, rounded up to whole
+	gigabytes. Raising the value grows the volume without an interruption, as soon as both nodes are online. A volume never shrinks.
+	Default: 0.
+
+*volume-group* = _TEXT_
+	An LVM volume group, in which haven creates the logical volumes *haven-*_NAME_ and *haven-*_NAME_*+meta*. Without it, the backing
+	store is a preallocated file, whose file system must support direct I/O. Only a logical volume can keep diverged data in a snapshot. A
+	backing store that exists stays where it is. Default: none.
+
+*port* = _NUMBER_
+	The TCP port for replication. Range: 1 to 65535. Default: a port from 7800 to 7899 that depends on _NAME_.
+
+*link* = _NUMBER_
+	The position, in each node's *address* list, of the address that DRBD uses. Range: 1 to 8. Default: 1.
+
+*start-timeout* = _TIME_
+	Time allowed for the promotion, and again for mounting. Copying has no time limit. Range: 1s to 1h. Default: 2m.
+
+*stop-timeout* = _TIME_
+	Time allowed for unmounting, and again for the demotion. haven waits longer while cached data is being written. Range: 1s to 1h.
+	Default: 1m.
+
+# ADDING A PATH
+
+A new volume starts from the files of the node that runs the group or ran it last. For a new group, that is the first node in *nodes* that
+has files in the paths. A path that is added later starts from the files of the active node.
+
+haven copies the directory while the services run, and then stops them once to copy the remainder. The copy keeps owners, modes, times,
+links, holes, ACLs, extended attributes, and the flags *a*, *A*, *d*, *D*, *i* and *S* of *chattr*(1). *haven apply* does not wait for the
+copy. Until the copy is complete, *haven health* reports *volume-incomplete*, and the group runs only on that node. If that node is lost
+while a further path is being added, remove the path from *paths* to run the group without its files.
+
+If the files do not fit, or a process outside the group writes to them, the services keep using the original directory. haven reports
+*volume-failing*, and tries again. A power cut at any step loses nothing.
+
+Each node then moves its own directory to *.*_BASENAME_*.haven/original-*_TIME_ in the parent directory, where only root can reach it. haven
+never deletes these originals.
+
+# THE STANDBY
+
+On the standby, each path is an empty directory with its former owner and mode. The directory is writable, so that packages can be
+upgraded. Files that are written there never reach the volume, and *volume-written-on-standby* reports them. Before haven mounts the volume,
+it stops the group's services that were started by hand, and kills other processes that write to the directory.
+
+The volume stores numeric owners. *volume-owners-differ* reports a user or group that has another ID on the standby. haven compares about 30
+accounts that own files, those with the lowest IDs.
+
+# REMOVING A PATH OR THE VOLUME
+
+When a path is removed from *paths*, haven copies its current data back to the own disk of the active node, in the same two steps. The
+directory on the standby stays empty. The group must be running.
+
+haven refuses to remove or rename a volume, or its group, while the volume holds a path. First remove the setting *paths* while both nodes
+are online, and wait until *haven status* shows the volume as *empty*. The backing store remains after the section is removed, and is used
+again if the section returns.
+
+# FILES
+
+_/var/lib/haven-data/GROUP.NAME/volume.img_, _volume.meta_
+	The backing files. Exclude them from backups, and back up the paths on the active node instead. Never write to them. If haven is not
+	running, *mount -o ro,noload* shows the data of _volume.img_ below _paths_.
+
+_/var/lib/haven-data/GROUP.NAME/volume-in-use_
+	Exists while the volume holds a path. Delete this file on a node that was offline while the volume was emptied and removed.
+
+_/run/haven-volumes/NAME_
+	The links to the backing devices, and the mount point of the whole file system.
+
+# SEE ALSO
+
+*haven.conf*(5), *haven-databases*(5), *haven-mirror*(5), *haven-filesystem*(5)
