@@ -496,6 +496,21 @@ static void test_file(void **state)
         assert_int_equal(drbd_resource_file_format(&s, &f, text), 0);
 }
 
+static void test_unsafe_options_are_found(void **state)
+{
+        struct drbd_state s;
+
+        drbd_state_parse_proc(" 0: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate B r-----\n", 0, &s);
+        assert_true(s.asynchronous);
+        drbd_state_parse_proc("500: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----\n", 500,
+                              &s);
+        assert_true(s.exists && !s.asynchronous);
+        assert_true(drbd_options_are_safe("net {\n}\ndisk {\n    fencing  \tresource-and-stonith;\n}\n"));
+        assert_false(drbd_options_are_safe(
+                "net {\n    protocol  \tA;\n    fencing  \tresource-and-stonith;\n}\n"));
+        assert_false(drbd_options_are_safe("net {\n}\ndisk {\n}\n"));
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -504,6 +519,7 @@ int main(void)
                 cmocka_unit_test(test_state_is_read_of_the_kernel),
                 cmocka_unit_test(test_generations_are_read),
                 cmocka_unit_test(test_plans),
+                cmocka_unit_test(test_unsafe_options_are_found),
                 cmocka_unit_test(test_fence_handler_follows_the_cluster_state),
                 cmocka_unit_test(test_snapshot_has_room_for_diverged_data),
                 cmocka_unit_test(test_snapshot_is_recorded),

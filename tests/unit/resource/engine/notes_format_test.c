@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "recording.h"
+#include "resource/types/volume/volume_internal.h"
 #include "stage.h"
 
 #include <string.h>
@@ -307,6 +308,21 @@ static void test_notes_of_a_mirror_are_read_and_written(void **state)
         assert_int_equal(mirror_find_database(&m, NULL), -1);
 }
 
+static void test_note_of_a_volume_is_read(void **state)
+{
+        const char *note = "7 4 2 8192 50331648 1 1|5d0a6c1e |u:redis:104 g:redis:110 ";
+        const struct volume_facts f = volume_parse_note(note, 7);
+
+        assert_true(f.rank == RANK_RUNS && f.content == CONTENT_PRESENT && f.is_mounted && f.incoming == 1);
+        assert_int_equal(f.data_bytes, 8192);
+        assert_int_equal(f.size, 48 << 20);
+        assert_string_equal(f.paths, "5d0a6c1e ");
+        assert_string_equal(f.owners, "u:redis:104 g:redis:110 ");
+        assert_false(volume_parse_note(note, 8).is_mounted);
+        assert_false(volume_parse_note("7 4 2 8192 50331648 1 1|5d0a", 7).is_mounted);
+        assert_string_equal(volume_parse_note("7 4 2 0 0 1 0 9||u:a:1 |later", 7).owners, "u:a:1 ");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -317,6 +333,7 @@ int main(void)
                 cmocka_unit_test_teardown(test_target_reads_the_positions_and_confirms_them, end),
                 cmocka_unit_test_teardown(test_holder_of_a_cloud_address_is_read_and_written, end),
                 cmocka_unit_test_teardown(test_notes_of_a_mirror_are_read_and_written, end),
+                cmocka_unit_test(test_note_of_a_volume_is_read),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
