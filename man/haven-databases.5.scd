@@ -183,7 +183,7 @@ haven is tested with DRBD 8.4; for DRBD 9, the tests verify only that its utilit
 
 *disk* = _PATH_
 	The backing partition or logical volume on both nodes. The smaller disk determines the size of the device. To change *disk* or *device*,
-	see _drbd.md_. Required.
+	see _data.md_. Required.
 
 *device* = _PATH_
 	The DRBD device. Mount this device, not the backing disk. Each *drbd* section needs its own device. Default: /dev/drbd0.
@@ -650,6 +650,8 @@ haven generates _/etc/drbd.d/NAME.res_, sets up the device on both nodes, and pr
 when it is on both disks. haven is DRBD's *fence-peer* handler: when the connection is lost, writes wait until the cluster has recorded that
 the other disk is out of date.
 
+If the protocol or the fencing policy of a running device is changed by hand, haven restores it within about 10 s and logs an event.
+
 ## Initialization
 
 A disk whose first and last megabyte contain only zeros is empty. haven initializes it and, on first use, creates the *type* of the
@@ -672,7 +674,7 @@ overwrite that node's disk.
 
 ## Growing a disk
 
-_drbd.md_ has the procedure, which requires a synchronous replica.
+_data.md_ has the procedure, which requires a synchronous replica.
 
 If the disk grew while DRBD was down, or the node rebooted before the resize, haven moves the metadata to the new end with *drbdadm
 check-resize*. That needs the previous size, which DRBD records in _/var/lib/drbd_. If the record is lost, restore it or shrink the disk to
@@ -724,7 +726,7 @@ It does the same after a dump has bypassed the binary log.
 
 # EXAMPLES
 
-See _databases.md_, _mariadb.md_, _mysql.md_, _replicas.md_ and _drbd.md_.
+See _databases.md_, _mariadb.md_, _mysql.md_, _replicas.md_ and _data.md_.
 
 # SEE ALSO
 

@@ -469,7 +469,7 @@ haven skips the data directories of PostgreSQL (with _PG_VERSION_, _base_ and _g
 _mysql_). While the primary has one, no other node is eligible, and planned moves are refused. The same applies if the mirrored directory is
 itself a data directory, or if a local disk that is mounted in it has one in its top two levels.
 
-Replicate the database with a resource of *haven-databases*(5) outside the mirror, or keep it on DRBD or a shared disk. If its node is lost,
+Replicate the database with a resource of *haven-databases*(5) outside the mirror, or keep it in a *haven-volume*(5). If its node is lost,
 *haven files --accept-loss* _DIRECTORY_ on another node starts the group without the database.
 
 A directory that another resource replicates or mounts prevents no failover. Neither does an excluded one, so exclude a database only if

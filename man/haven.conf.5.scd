@@ -235,6 +235,9 @@ recommended.
 *postgresql*, *mariadb*, *mysql*, *drbd*
 	*haven-databases*(5)
 
+*volume*
+	*haven-volume*(5)
+
 *ocf*
 	*haven-agents*(5)
 

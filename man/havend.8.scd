@@ -53,8 +53,8 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 :  Copy a MariaDB server's data; run a database server in its systemd unit; answer DRBD's *fence-peer* call
 |  haven-unit-env, haven-standalone
 :  Keep the environment of a database's unit from root; make the databases work without haven when it is removed
-|  haven-mount, haven-nfs, haven-gluster
-:  Manage file systems, NFS servers and GlusterFS volumes
+|  haven-mount, haven-volume, haven-nfs, haven-gluster
+:  Manage file systems, volumes, NFS servers and GlusterFS volumes
 |  haven-mirror
 :  Replicates one directory
 |  haven-nft
