@@ -53,6 +53,7 @@ class Site:
     """`product` is the build directory of the haven that is tested, or None for that of the lab."""
 
     def __init__(self, lab, s, product=None):
+        self.product = product
         self.lab, self.s, self.names = lab, s, NAMES[:s["nodes"]]
         self.networks = lab.networks[:s["links"]]
         self.began, self.timeline, self.power = now(), [], threading.RLock()
@@ -104,7 +105,8 @@ class Site:
                 "disk": "arbiter disk { device = %s/arbiter.disk }\n" % self.shared}.get(kind, kind == "etcd" and self.arbiter.arbiter())
 
     def alert_text(self):
-        return 'alert exec { command = "%s/notify" }\n' % self.shared
+        """Earlier releases do not know the value `incidents`."""
+        return 'alert exec { command = "%s/notify"%s }\n' % (self.shared, "" if self.product else "  on = incidents")
 
     def group_text(self, index, workload):
         s, is_in_cloud = self.s, self.cloud and index == 0
