@@ -67,6 +67,8 @@ def test_a_diverged_former_primary_is_resynchronized_from_the_source(request, la
     db, writer = start(request, lab)
     db.c.move_when_fit(GROUP, "beta")
     db.wait_set("beta", "alpha", "gamma")
+    if restartpoint:  # Before version 16, pg_rewind also takes the target's timeline from its last checkpoint.
+        db.sql("beta", "checkpoint")
     # The WAL senders are suspended, so that only beta has this transaction.
     db.c.machine("beta").run("sh", "-c", "kill -STOP %s" % " ".join(db.sql("beta", "select pid from pg_stat_replication").split()))
     db.sql("beta", "set synchronous_commit = local; insert into customers values ('unacknowledged')")
