@@ -15,7 +15,8 @@ resource_types = {
   'process': ['process.c'],
   'realserver': ['realserver.c'],
   'script': ['script.c'],
-  'service': ['service.c', 'systemd_bus.c', 'unit_command.c'],
+  'service': ['service.c', 'systemd_bus.c', 'unit_command.c', 'unit_processes.c'],
+  'volume': ['health.c', 'job.c', 'peer.c', 'primary.c', 'volume.c'],
 }
 
 resource_settings_sources = []

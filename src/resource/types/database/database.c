@@ -23,6 +23,7 @@
 #include "resource/types/database/hang_detector.h"
 #include "resource/types/database/replica_health.h"
 #include "resource/types/database/replica_switchover.h"
+#include "resource/types/volume/volume.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -230,6 +231,8 @@ static struct data_desired_state build_desired_state(const struct database_resou
         w.owner = (uint8_t)db->r.context->setup.self;
         w.evict = db->users_stopping &&
                   instant_reached(instant_now(), instant_add(db->users_stopping_since, SESSION_GRACE_TIME));
+        w.moving = db->view.status.out_of_service &&
+                   (db->users_stopping || epoch_compare(k->epoch, w.epoch) > 0);
         w.wait = k->wait;
         w.may_join = k->may_join;
         return w;
@@ -245,7 +248,8 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                epoch_equal(a->hung, b->hung) && a->strict == b->strict &&
                a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
-               a->superseded == b->superseded && strcmp(a->document, b->document) == 0;
+               a->superseded == b->superseded && a->moving == b->moving &&
+               strcmp(a->document, b->document) == 0;
 }
 
 static bool is_same_goal(const struct data_desired_state *a, const struct data_desired_state *b)
@@ -354,6 +358,8 @@ static void on_helper_status(void *user, const struct data_observed_state *is)
         db->view.has_report = true;
         db->view.reported_at = instant_now();
         db->view.revision = revision_from_command_id(db, is->order);
+        if (is->suspended || db->view.status.suspended) /* This excuses the group's checks. */
+                db->r.external_restart_end = is->suspended ? INSTANT_NEVER : instant_now();
         db->view.status = *is;
         replica_health_update(&db->health, &db->desired, is);
         hang_detector_on_status(&db->hang, is);
@@ -671,7 +677,7 @@ static bool database_is_catching_up(struct resource *r, struct engine_epoch epoc
 
 void resource_set_replica_placement(struct resource *r, const struct replica_placement *placement)
 {
-        if (!config_type_is_replicated(r->config.kind) || !as_database_resource(r)->tick)
+        if (!resource_kind_is_database(r->config.kind))
                 return;
         if (!epoch_equal(placement->switchover, as_database_resource(r)->placement.switchover))
                 loop_timer_set_soon(as_database_resource(r)->tick);
@@ -681,6 +687,8 @@ void resource_set_replica_placement(struct resource *r, const struct replica_pla
 
 const struct replica_view *resource_get_replica_view(const struct resource *r)
 {
+        if (r->config.kind == RESOURCE_VOLUME)
+                return volume_get_replica_view(r);
         return config_type_is_replicated(r->config.kind) ? &((const struct database_resource *)r)->view
                                                          : NULL;
 }
