@@ -2,6 +2,7 @@
 import base64
 import json
 import os
+import random
 import sys
 from pathlib import Path
 
@@ -211,6 +212,32 @@ def test_key_of_a_removed_watch_ends(lab, cluster):
         node.haven("reload")
     sleep(5)
     assert pager.open() == ["warning down farm:ssh@127.0.1.1"] and len(pager.requests()) == 3
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_random_faults_are_reported_and_leave_no_key_open(lab, cluster, seed):
+    choose = random.Random(seed).choice
+    pager = Pager(lab)
+    c = start(lab, cluster, pager.section, timing={"heartbeat": "1s", "dead": "4s"})
+    for _ in range(5):
+        pager.reply(choose(["202", "202", "400", "503", "429 20"]))
+        victim, outage, duration = choose([*PAIR, None]), choose([True, False]), choose([5, 25, 70, 70])
+        if victim:
+            c.power_cut(victim)
+        if outage:
+            set_outage(c, True)
+        sleep(duration)
+        if duration == 70 and c.running()[0].status()["alerts"]["waiting"] == 0:
+            assert not outage or any(incident.startswith("critical") for incident in pager.open()), pager.accepted()
+            assert not victim or any(incident.endswith(victim) for incident in pager.open()), pager.accepted()
+        if outage:
+            set_outage(c, False)
+        if victim:
+            c.power_on(victim)
+        sleep(choose([15, 40]))
+    pager.reply("202")
+    c.haven("clear", "web")
+    wait_for(lambda: c["alpha"].status()["alerts"]["waiting"] == 0 and not pager.open(), 900, pager.open)
 
 
 class Submission:
