@@ -360,13 +360,13 @@ static void raise_resource_problems(const struct core *core, int group, const st
 static const char *remedy_for_failed_check(enum probe_reason reason)
 {
         if (reason == REASON_BAD_STATUS || reason == REASON_MISMATCH || reason == REASON_BAD_RESPONSE)
-                return "the service responds, but not as the check expects: repair the service, or adapt the check in haven.conf and run 'haven reload'";
+                return "the service responds, but not as the check expects: repair the service, or adapt the check with 'haven edit'";
         if (reason == REASON_DENIED)
-                return "correct the check's account on the server, or the check's login settings in haven.conf; after a change to the file, run 'haven reload'";
+                return "correct the check's account on the server, or the check's login settings with 'haven edit'";
         if (reason == REASON_CERTIFICATE || reason == REASON_TLS)
-                return "renew or correct the server's certificate and TLS configuration, or correct the check's TLS settings in haven.conf and run 'haven reload'";
+                return "renew or correct the server's certificate and TLS configuration, or correct the check's TLS settings with 'haven edit'";
         if (reason == REASON_NAME_NOT_FOUND || reason == REASON_LOOKUP_TIMEOUT)
-                return "repair the name servers or the DNS record, or correct the name in the check's settings and run 'haven reload'";
+                return "repair the name servers or the DNS record, or correct the name in the check's settings with 'haven edit'";
         return NULL;
 }
 
