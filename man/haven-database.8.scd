@@ -10,6 +10,8 @@ haven-database - pause, restart, rebuild or restore a PostgreSQL, MariaDB or MyS
 
 *haven database pause* _GROUP_ _NODE_ [*for* _DURATION_]
 
+*haven database replay* _GROUP_ _NODE_ *until* _TIME_
+
 *haven database resume* _GROUP_ _NODE_
 
 *haven database restart* _GROUP_ [_NODE_] [*--force*]
@@ -42,6 +44,20 @@ Each server runs one operation at a time. If you interrupt the command, the curr
 
 	*pg_wal_replay_pause()* and *STOP SLAVE SQL_THREAD* count as a pause without a limit. After a plain *STOP SLAVE*, haven starts
 	replication again, except in maintenance mode.
+
+*replay* _GROUP_ _NODE_ *until* _TIME_
+	Lets a delayed replica apply the transactions before _TIME_ at once, and stops before the first later one. _TIME_ has the form
+	"2025-06-01 14:00:00", and is local time unless "UTC" or an offset such as "+02" follows. The replica must have received a later
+	transaction, and must not have applied one. Repeat the command to advance further.
+
+	The replica stays readable at that point until *resume*, which restarts the server, or until its promotion. Failovers and restarts do
+	not end this pause, and neither does a failure of the command.
+
+	PostgreSQL restarts for the replay. If the next transaction locks a table, as *DROP TABLE* and *TRUNCATE* do, haven ends recovery to
+	release the lock. The replica then cannot advance further, and takes a full copy after *resume*.
+
+	MariaDB and MySQL record when the last statement of a transaction began, so _TIME_ must precede the start of the mistaken statement. An
+	encrypted relay log is not supported.
 
 *resume* _GROUP_ _NODE_
 	Ends a pause. If a pause of *haven database pause* has already ended, the command fails and says why, because a backup that was taken

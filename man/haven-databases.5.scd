@@ -298,7 +298,8 @@ If a primary hangs while haven is stopping it, haven kills it as soon as *data-s
 over.
 
 A frozen file system (*fsfreeze*(8)) counts as a hang, so set *hang-timeout* higher than the longest suspension by a snapshot. Commits that
-wait for a replica or a lock do not count. The probe does not cover MariaDB's tables and logs outside the data directory.
+wait for a replica or a lock do not count, but *haven health* reports *writes-suspended* while a global lock keeps all commits of MariaDB or
+MySQL waiting. The probe does not cover MariaDB's tables and logs outside the data directory.
 
 ## Unreadable files
 
@@ -367,18 +368,22 @@ _environment_. The unit may be enabled or disabled. Tested with Debian 12's and 
 	excused. If the start fails or exceeds *start-timeout*, a synchronous replica takes over. So does one if the server had to be killed.
 
 	If the server's configuration is invalid, haven cancels the restart, and the server keeps running. systemctl reports a canceled job,
-	and *systemctl status* shows the reason. Debian's _postgresql.service_ reports success whatever its instances do.
+	and *systemctl status* of the server's unit shows the reason.
 
 *systemctl stop*
 	A primary switches over first. If no switchover has begun after 5 seconds, the primary stops in place, and the rest of its group keeps
 	running. The server stays stopped until *systemctl start*, or until the group or havend is stopped and started. If a package manager is
 	running at the time of the stop, haven starts the server 5 seconds after that program has exited.
 
-In maintenance mode, no replica takes over, and a stopped primary returns as the primary unless it was killed or its data has changed.
-*haven health* reports *data-server-failing* for a server that has been stopped for 15 seconds.
+As without haven, Debian's _postgresql.service_ neither waits until its instances have stopped nor fails if they cannot start.
+
+In maintenance mode, no replica takes over, and a stopped primary returns as the primary, unless it was killed, its data has changed or
+havend has restarted meanwhile. *haven health* reports *data-server-failing* for a server that has been stopped for 15 seconds.
 
 A commit that waits for its replica fails when the unit stops, even if havend is dead or hung. Do not send SIGINT to PostgreSQL's backends,
 as *systemctl kill --signal=INT* does: like a cancel request, that signal ends the wait and reports success.
+
+*pg_lsclusters* shows a primary as "online,recovery", because haven keeps _standby.signal_ there against a start outside haven.
 
 haven stops _mariadb.socket_, which would hold the server's port, and keeps it from starting while the drop-in exists.
 

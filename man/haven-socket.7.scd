@@ -103,7 +103,7 @@ the groups might still be stopping or starting. If the requested state was alrea
 |  drill
 :  group, [text, for, who, force]
 |  database
-:  group, operation, [node, for, accept\_loss]
+:  group, operation, [node, for, until, accept\_loss]
 |  admin
 :  operation, [for]; used internally by *haven-apply*(8)
 
@@ -117,7 +117,7 @@ Without *group* or *node*, *maintenance* applies to the whole cluster.
 "rebuild", "adopt", "check" (whether the server can be restarted), or the query "status". "adopt" requires *accept_loss*, and only prepares
 the data directory. The response { ok, *database* } comes as soon as the operation has begun; poll with "status". The object *database* has
 the members *role*, *text*, *paused* and *restart_pending*. It also describes the server's latest operation, if there was one, with the
-members *id*, *operation*, *state* ("running", "done" or "failed") and *error*.
+members *id*, *operation*, *state* ("running", "done" or "failed") and *error*. The operation "replay" requires *until*, in Unix time.
 
 # RESPONSES
 

@@ -170,7 +170,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 *switchover*
 	Another name for *move*.
 
-*database* *status*|*pause*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--force*] [*--json*]
+*database* *status*|*pause*|*replay*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--force*] [*--json*]
 	Pauses, restarts or rebuilds a PostgreSQL, MariaDB or MySQL server, or starts the group with restored data. See *haven-database*(8).
 
 *drill* _GROUP_ [*-p*|*--port* _PORT_] [*--force*]

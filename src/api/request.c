@@ -28,11 +28,12 @@ enum request_param {
         PARAM_OPERATION = 1U << 13,
         PARAM_RESOURCE = 1U << 14,
         PARAM_FORCE = 1U << 15,
+        PARAM_UNTIL = 1U << 16,
 };
 
-static const char *const param_names[] = {"group",       "node",      "for",      "text", "on",     "follow",
-                                          "count",       "after",     "about",    "who",  "server", "all",
-                                          "accept_loss", "operation", "resource", "force"};
+static const char *const param_names[] = {"group",       "node",      "for",      "text",  "on",     "follow",
+                                          "count",       "after",     "about",    "who",   "server", "all",
+                                          "accept_loss", "operation", "resource", "force", "until"};
 
 static const struct {
         const char *name;
@@ -71,7 +72,7 @@ static const struct {
         [REQUEST_SIMULATE] = {"foresee", 0, PARAM_GROUP | PARAM_NODE},
         [REQUEST_DETACH] = {"detach", 0, 0},
         [REQUEST_DATABASE] = {"database", PARAM_GROUP | PARAM_OPERATION,
-                              PARAM_NODE | PARAM_FOR | PARAM_ACCEPT_LOSS},
+                              PARAM_NODE | PARAM_FOR | PARAM_ACCEPT_LOSS | PARAM_UNTIL},
         [REQUEST_ADMIN] = {"admin", PARAM_OPERATION, PARAM_FOR | PARAM_ABOUT},
 };
 
@@ -144,6 +145,16 @@ static const char *parse_event_number(const json_t *value, uint64_t *after)
         return NULL;
 }
 
+static const char *parse_unix_time(const json_t *value, uint32_t *ret_time)
+{
+        json_int_t n = json_integer_value(value);
+
+        if (n <= 0 || n > UINT32_MAX)
+                return "a time in seconds since 1970";
+        *ret_time = (uint32_t)n;
+        return NULL;
+}
+
 static const char *parse_param(enum request_param part, const json_t *value, struct request *r)
 {
         const char *short_text = "a text of up to 63 bytes, on one line and without control characters";
@@ -162,6 +173,7 @@ static const char *parse_param(enum request_param part, const json_t *value, str
         case PARAM_ALL: return parse_bool(value, &r->all);
         case PARAM_ACCEPT_LOSS: return parse_bool(value, &r->accept_loss);
         case PARAM_FORCE: return parse_bool(value, &r->force);
+        case PARAM_UNTIL: return parse_unix_time(value, &r->until);
         case PARAM_COUNT: return parse_count(value, &r->count);
         case PARAM_AFTER: return parse_event_number(value, &r->after);
         case PARAM_ABOUT:

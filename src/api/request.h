@@ -79,6 +79,7 @@ struct request {
         int count;  /* For the request `events`: the maximum number of events to return. */
         /* For the request `events`: return only events whose sequence number is higher than this. */
         uint64_t after;
+        uint32_t until; /* For the database operation "replay": the target, in Unix time. */
 };
 
 #define REQUEST_EVENT_COUNT_DEFAULT 20

@@ -161,6 +161,7 @@ struct data_context {
         struct data_job side_job;
         struct data_server_process server;
         enum data_unit_request unit_request;
+        uint32_t replay_target; /* The Unix time before which replay stops (replay_target.h), or 0. */
         enum data_hold hold;
         enum data_suspension suspension;
         /* The last copy of a primary's data that this process has begun (replace_data.h). */

@@ -12,6 +12,7 @@
 #include "database/operation.h"
 #include "database/package/unit.h"
 #include "database/process.h"
+#include "database/replay_target.h"
 #include "database/trial.h"
 
 #include <dlfcn.h>
@@ -203,6 +204,10 @@ static void initialize_process(const char *engine)
                         r == -EBADMSG
                                 ? "the file is damaged, or belongs to another node or group. If another node is the primary, move the file away so that this node can rejoin as a replica"
                                 : data_error_text(-r));
+        r = data_target_load(&context);
+        if (r != 0)
+                exit_with_error("cannot read the file replay-target beside %s: %s", context.settings.memory,
+                                data_error_text(-r));
         /* Rewrite the state file, because files from earlier releases do not record the data directory. */
         if (data_state_node_ever_had_data(&context.persistent))
                 (void)data_state_save(&context.settings, &context.persistent);

@@ -10,8 +10,8 @@ data_configure = declare_dependency(link_with: data_configure_lib, dependencies:
 # The program exports the code that the engines share.
 helpers += {'haven-data': {
   'sources': files('catch_up.c', 'disk_space.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c', 'operation.c',
-                   'process.c', 'replace_data.c', 'replay_pause.c', 'role.c', 'trial.c', 'package/mounts.c', 'package/unit.c',
-                   'package/suspension.c', 'package/upgrade.c'),
+                   'process.c', 'replace_data.c', 'replay_pause.c', 'replay_target.c', 'role.c', 'trial.c', 'package/mounts.c',
+                   'package/unit.c', 'package/suspension.c', 'package/upgrade.c'),
   'dependencies': [child_blocking, data_ipc, cc.find_library('dl', required: false)],
   'link_whole': [helper_lib, data_ipc_lib],
   'export_dynamic': true,
@@ -26,7 +26,7 @@ if pq.found()
                      'postgresql/replication/apply_delay.c', 'postgresql/replication/divergence.c',
                      'postgresql/replication/history_check.c', 'postgresql/replication/primary.c', 'postgresql/replication/rebuild.c',
                      'postgresql/replication/replica.c', 'postgresql/replication/resync.c', 'postgresql/replication/slots.c',
-                     'postgresql/replication/failover_slots.c',
+                     'postgresql/replication/failover_slots.c', 'postgresql/replication/recovery_target.c',
                      'postgresql/replication/synchronous.c',
                      'postgresql/replication/user_slots.c',
                      'postgresql/storage/clone_destination.c', 'postgresql/storage/files.c', 'postgresql/storage/unused.c',
@@ -54,7 +54,7 @@ if mariadb.found()
                      'mysql_family/directory.c', 'mysql_family/disk_full.c', 'mysql_family/exit_reason.c', 'mysql_family/inspect.c',
                      'mysql_family/log_names.c', 'mysql_family/operations.c', 'mysql_family/outside_run.c',
                      'mysql_family/replication/binlog.c', 'mysql_family/replication/gtid.c', 'mysql_family/replication/maintenance.c',
-                     'mysql_family/replication/peer.c', 'mysql_family/replication/semisync.c',
+                     'mysql_family/replication/peer.c', 'mysql_family/replication/relay_target.c', 'mysql_family/replication/semisync.c',
                      'mysql_family/roles.c', 'mysql_family/saved_state.c', 'mysql_family/scheduled_events.c', 'mysql_family/server.c',
                      'mysql_family/sessions.c', 'mysql_family/sql.c'),
                      dependencies: maria_dependencies)

@@ -9,10 +9,12 @@
 #include "database/disk_space.h"
 #include "database/package/mounts.h"
 #include "database/package/upgrade.h"
+#include "database/replay_target.h"
 
 #include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <time.h>
 
 /* An operation is abandoned after this many failed steps. Single failures are common while a server
  * starts. */
@@ -108,6 +110,8 @@ static const char *find_refusal_reason(const struct data_context *d,
 
         if (operation == DATA_OP_RESUME)
                 return NULL;
+        if (d->replay_target != 0 && operation != DATA_OP_REPLAY)
+                return "replay is stopped at a point in time on this replica; run 'haven database resume GROUP NODE' first";
         if (operation == DATA_OP_ADOPT && !call->accept_loss)
                 return "'adopt' discards any writes that are newer than this node's data; to confirm, set accept_loss to true in the API request";
         if (operation == DATA_OP_ADOPT)
@@ -121,6 +125,10 @@ static const char *find_refusal_reason(const struct data_context *d,
         if (operation != DATA_OP_CHECK_RESTART &&
             (w->goal == DATA_GOAL_PRIMARY || d->observed.role == DATA_ROLE_PRIMARY))
                 return "this node is the primary; choose a replica, or move the group to another node first";
+        if (operation == DATA_OP_REPLAY)
+                return d->desired.delay != 0
+                               ? NULL
+                               : "this replica is not delayed; choose a node that the setting 'delay' names";
         if (operation != DATA_OP_CHECK_RESTART && !data_should_replicate_from_peer(d))
                 return "the group has no primary; 'haven explain GROUP' shows why";
         if (operation == DATA_OP_PAUSE)
@@ -134,6 +142,25 @@ static const char *find_refusal_reason(const struct data_context *d,
         if (operation == DATA_OP_REBUILD && call->delayed && !call->accept_loss)
                 return "this delayed replica might still have data that was deleted on the primary, and a rebuild would discard that data; to rebuild anyway, add --accept-loss";
         return NULL;
+}
+
+static bool begin_replay(struct data_context *d, uint32_t target)
+{
+        char text[DATA_TIME_TEXT_SIZE];
+
+        data_target_format(target, text);
+        if (target == 0 || (int64_t)target > (int64_t)time(NULL))
+                return data_fail(d, "cannot replay until %s; give a time in the recent past", text);
+        if (d->replay_target == 0 &&
+            (d->observed.role != DATA_ROLE_REPLICA || d->inspection.unresponsive || data_job_is_running(d)))
+                return data_fail(d, "the replica is not ready; see 'haven database status GROUP'");
+        const char *why = d->engine->operations->check_target(d, target);
+        if (why != NULL)
+                return data_fail(d, "cannot replay until %s: %s", text, why);
+        if (!data_target_set(d, target))
+                return false;
+        data_pause_forget(d);
+        return true;
 }
 
 /* Starts the requested `haven database` operation. Returns false and sets the status text if the request is
@@ -151,7 +178,8 @@ static bool start_operation(struct data_context *d, const struct data_operation_
         if (why != NULL)
                 return data_fail(d, "%s", why);
         switch (call->operation) {
-        case DATA_OP_RESUME: return data_pause_end(d);
+        case DATA_OP_RESUME: data_target_release(d); return data_pause_end(d);
+        case DATA_OP_REPLAY: return begin_replay(d, call->seconds);
         case DATA_OP_CHECK_RESTART: return engine->check_restart(d, &report.lowers_limits);
         case DATA_OP_RESTART: return engine->check_restart(d, &unused);
         case DATA_OP_REBUILD: return data_mounts_forget(d) && engine->rebuild_begin(d, call->accept_loss);
@@ -208,6 +236,17 @@ static void step_pause_operation(struct data_context *d, enum data_replay_state 
         } else if (data_replay_is_applying(replay) && d->engine->operations->pause(d) == DATA_STEP_FAILED) {
                 fail_operation(d->observed.text, "");
         }
+}
+
+static void follow_replay_operation(const struct data_context *d, enum data_step_result step)
+{
+        if (step == DATA_STEP_FAILED)
+                fail_operation(d->observed.text, "; replay stays stopped until 'haven database resume'");
+        else if (step == DATA_STEP_NEXT)
+                fail_operation(
+                        "the operation was interrupted, because the server was stopped or its role has changed",
+                        "");
+        finish_operation_if(step == DATA_STEP_DONE);
 }
 
 /* Starts the server on the adopted data. The cluster chooses that data only afterwards, so the other nodes'
@@ -423,7 +462,8 @@ enum data_step_result data_operation_step(struct data_context *d,
         if (engine == NULL || !d->has_desired)
                 return usual_step(d);
         enum data_replay_state replay = engine->get_replay_state(d);
-        data_pause_update(d, replay);
+        if (d->replay_target == 0)
+                data_pause_update(d, replay);
         update_replica_ready_flag(d, replay);
         if (pending_request.id != 0 && data_now_ms() < pending_request.expires)
                 start_or_refuse_operation(d, &pending_request, replay);
@@ -431,8 +471,12 @@ enum data_step_result data_operation_step(struct data_context *d,
         if (is_operation_running(DATA_OP_PAUSE))
                 step_pause_operation(d, replay);
         if (is_operation_running(DATA_OP_RESUME))
-                finish_operation_if(!data_pause_is_active());
-        enum data_step_result step = run_operation_step(d, usual_step);
+                finish_operation_if(!data_pause_is_active() && d->replay_target == 0);
+        enum data_step_result step = data_target_step(d);
+        if (is_operation_running(DATA_OP_REPLAY))
+                follow_replay_operation(d, step);
+        if (step == DATA_STEP_NEXT)
+                step = run_operation_step(d, usual_step);
         data_pause_after_step(d, step);
         data_disk_warn_of_kept_copies(d);
         report.pid = (uint32_t)d->inspection.pid;

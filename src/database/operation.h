@@ -32,6 +32,11 @@ struct data_operations {
          * DATA_STEP_FAILED ends the operation. */
         enum data_step_result (*pause)(struct data_context *d);
         void (*resume)(struct data_context *d);
+        /* Returns why the replica is known not to reach that Unix time, or NULL. */
+        const char *(*check_target)(struct data_context *d, uint32_t time);
+        /* Takes one step toward a server that has applied all transactions before d->replay_target and no other, and
+         * whose tables can be read. Runs instead of the phases of the replica. */
+        enum data_step_result (*replay_to_target)(struct data_context *d);
         /* Returns true if the server would start with its current configuration files. Sets
          * *ret_lowers_limits if the primary's files lower a limit such as max_connections (see
          * `lowers_limits` in operation_protocol.h). */
@@ -75,6 +80,8 @@ bool data_pause_is_active(void);
 /* Records that the current replay pause was requested by an operator. `seconds` is its time limit, or 0 for
  * none. */
 void data_pause_record_request(struct data_context *d, uint32_t seconds);
+/* Forgets a pause without resuming replay. */
+void data_pause_forget(const struct data_context *d);
 /* Ends the pause of the replica's replay. Returns false and sets the status text if a requested pause had
  * already ended early. */
 bool data_pause_end(struct data_context *d);

@@ -21,6 +21,7 @@ enum data_operation {
         DATA_OP_RESTART,
         DATA_OP_REBUILD,
         DATA_OP_ADOPT,
+        DATA_OP_REPLAY,
         DATA_OP_COUNT
 };
 
@@ -35,7 +36,8 @@ enum data_operation_state {
 struct data_operation_request {
         uint32_t id; /* Identifier of the request; never 0. */
         enum data_operation operation;
-        uint32_t seconds; /* Maximum duration of a pause; 0 means unlimited. */
+        uint32_t
+                seconds; /* Maximum duration of a pause; 0 means unlimited. For a replay, its target in Unix time. */
         bool accept_loss;
         bool asynchronous, delayed; /* How the replica on this node is configured. */
         /* Deadline in ms of CLOCK_BOOTTIME. After the deadline, the caller has given up and the call is

@@ -38,6 +38,7 @@ static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_UNSAFE_SHUTDOWN] = "shutdown",
         [DATA_WARN_REFUSES_WRITES] = "refuses_writes",
         [DATA_WARN_COPIES_KEPT] = "kept",
+        [DATA_WARN_COMMITS_LOCKED] = "locked",
 };
 
 const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT_SIZE])

@@ -242,6 +242,7 @@ enum data_warning {
         DATA_WARN_UNSAFE_SHUTDOWN,     /* A shutdown of the server would acknowledge waiting commits. */
         DATA_WARN_REFUSES_WRITES,      /* A server variable keeps clients from writing to a primary. */
         DATA_WARN_COPIES_KEPT,         /* Replaced data directories occupy disk space. */
+        DATA_WARN_COMMITS_LOCKED,      /* A client's global lock keeps all commits of the primary waiting. */
         DATA_WARNING_COUNT
 };
 

@@ -186,6 +186,12 @@ void data_pause_record_request(struct data_context *d, uint32_t seconds)
         save_pause_state(d);
 }
 
+void data_pause_forget(const struct data_context *d)
+{
+        pause_state = (typeof(pause_state)){.loaded = true};
+        save_pause_state(d);
+}
+
 bool data_pause_end(struct data_context *d)
 {
         bool early = pause_state.requested && pause_state.reason[0] != '\0';

@@ -53,8 +53,6 @@ static void parse_slave_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_sl
         maria_parse_replica_status(result, row, s);
         s->configured = s->host[0] != '\0';
         s->uses_gtid = strcasecmp(maria_column_value(result, row, "Using_Gtid"), "No") != 0;
-        text_copy(s->relay_file, sizeof(s->relay_file), maria_column_value(result, row, "Relay_Log_File"));
-        s->relay_offset = strtoull(maria_column_value(result, row, "Relay_Log_Pos"), NULL, 10);
         s->received_unknown = !gtid_set_parse(maria_column_value(result, row, "Gtid_IO_Pos"), &s->received);
 }
 

@@ -166,6 +166,7 @@ bool mysqld_start_applier(struct mysqld_engine *y);
 enum data_step_result mysqld_restart_applier(struct data_context *d);
 /* Changes the replication delay without deleting the relay log. */
 enum data_step_result mysqld_set_delay(struct data_context *d, uint32_t delay);
+bool mysqld_apply_until(struct data_context *d, const char *file, uint64_t offset); /* See flavor.h. */
 /* Stops the receiver, and applies the relay log. Returns DATA_STEP_DONE when nothing is left, or when the rest
  * cannot be applied. In that case it has set `relay_lost`, and has invalidated the data. */
 enum data_step_result mysqld_drain_relay_log(struct data_context *d);

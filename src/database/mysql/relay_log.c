@@ -68,16 +68,31 @@ enum data_step_result mysqld_restart_applier(struct data_context *d)
 
 /* The server changes the delay only while the applier is stopped, and keeps the relay log only while the receiver
  * runs. A receiver that is started for this purpose must not acknowledge anything. */
+static bool change_delay(struct maria_engine *m, uint32_t delay)
+{
+        return (m->state.slave.io_running ||
+                (maria_execute(m, "set global rpl_semi_sync_replica_enabled = 0") &&
+                 maria_execute(m, "start replica io_thread for channel ''"))) &&
+               maria_execute(m, "stop replica sql_thread for channel ''") &&
+               maria_execute(m, "change replication source to source_delay = %u for channel ''", delay);
+}
+
+bool mysqld_apply_until(struct data_context *d, const char *file, uint64_t offset)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        return change_delay(m, 0) &&
+               maria_execute(
+                       m,
+                       "start replica sql_thread until relay_log_file = '%s', relay_log_pos = %llu for channel ''",
+                       file, (unsigned long long)offset);
+}
+
 enum data_step_result mysqld_set_delay(struct data_context *d, uint32_t delay)
 {
         struct mysqld_engine *y = mysqld_get_engine(d);
-        struct maria_engine *m = &y->base;
 
-        if ((m->state.slave.io_running || (maria_execute(m, "set global rpl_semi_sync_replica_enabled = 0") &&
-                                           maria_execute(m, "start replica io_thread for channel ''"))) &&
-            maria_execute(m, "stop replica sql_thread for channel ''") &&
-            maria_execute(m, "change replication source to source_delay = %u for channel ''", delay) &&
-            mysqld_start_applier(y))
+        if (change_delay(&y->base, delay) && mysqld_start_applier(y))
                 return DATA_STEP_PENDING;
         return mysqld_report_failure(d, "change the replication delay");
 }

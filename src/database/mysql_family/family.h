@@ -511,6 +511,7 @@ void maria_end_idempotent_mode(struct maria_engine *m);
  * is left. The I/O thread must be stopped. Afterwards the server still shows a replication source, but
  * replication must be configured again. */
 enum data_step_result maria_apply_relay_log(struct data_context *d);
+bool maria_apply_until(struct data_context *d, const char *file, uint64_t offset); /* See flavor.h. */
 
 /* Crash detection (crash_detection.c). */
 /* Reads the files and the crash markers of the stopped server. Stores its last position in

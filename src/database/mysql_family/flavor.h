@@ -72,8 +72,10 @@ struct maria_flavor {
         void (*print_changes)(struct data_context *d, const struct maria_file_options *file);
 
         /* The server. A function that returns bool sets the status text or `sql_error` on failure. */
-        const char
-                *writable_option; /* What a server needs besides --read-only=0 to start writable, or NULL. */
+        /* An SQL list of the states of sessions that a global lock blocks. */
+        const char *global_lock_states;
+        /* What a server needs besides --read-only=0 to start writable, or NULL. */
+        const char *writable_option;
         bool kill_completes_commit;     /* KILL reports success for a commit that lacks its acknowledgment. */
         bool shutdown_completes_commit; /* So does SIGTERM, which is then sent only if no commit can wait. */
         void (*build_command_line)(const struct data_context *d, struct maria_cmdline *o, bool keep_tail,
@@ -95,6 +97,8 @@ struct maria_flavor {
         void (*upgrade_tables)(struct data_context *d, bool may_begin);
         /* Starts the stopped server of a replica, unless it must wait for a primary or get new data. */
         enum data_step_result (*start_replica_server)(struct data_context *d);
+        /* Starts the stopped applier without its delay, until it reaches that position of the relay log. */
+        bool (*apply_until)(struct data_context *d, const char *file, uint64_t offset);
         /* Blocks all writes, and returns true if no commit is waiting for an acknowledgment. */
         bool (*block_writes)(struct data_context *d);
 

@@ -218,6 +218,8 @@ void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_s
                   maria_column_value(result, row, "Last_SQL_Error"));
         text_sanitize(s->io_error_text);
         text_sanitize(s->sql_error_text);
+        text_copy(s->relay_file, sizeof(s->relay_file), maria_column_value(result, row, "Relay_Log_File"));
+        s->relay_offset = strtoull(maria_column_value(result, row, "Relay_Log_Pos"), NULL, 10);
         s->filter = find_replication_filter(result, row);
         s->behind_seconds = (uint32_t)atoi(flavored_column(result, row, "Seconds_Behind", source));
         s->delay = (uint32_t)maria_column_int(result, row, "SQL_Delay");
@@ -298,6 +300,20 @@ static void report_replica_state(struct data_context *d, uint8_t node)
                 d->observed.answers |= bit;
 }
 
+/* A backup's lock can hold up some statements while others commit. */
+static void warn_if_commits_are_locked(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (m->lock_conn == NULL && d->previous.role == DATA_ROLE_PRIMARY &&
+            gtid_set_sequence_sum(&m->state.current_pos) == d->previous.position &&
+            maria_query_has_row(m, "select 1 from information_schema.processlist where state in (%s) limit 1",
+                                maria_flavor.global_lock_states))
+                data_set_warning(
+                        d, DATA_WARN_COMMITS_LOCKED,
+                        "all commits are waiting for a global lock, such as that of FLUSH TABLES WITH READ LOCK");
+}
+
 static void report_primary_state(struct data_context *d, uint32_t confirm_threads)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -320,6 +336,7 @@ static void report_primary_state(struct data_context *d, uint32_t confirm_thread
                 m->last_ack_at = data_now_ms();
         m->acked_commits = m->state.acked_commits;
         d->observed.waits = m->sync_nodes;
+        warn_if_commits_are_locked(d);
         for (uint8_t node = 0; node < DATA_NODES_MAX; node++)
                 if (d->settings.node[node].name[0] != '\0' && node != d->settings.self)
                         report_replica_state(d, node);

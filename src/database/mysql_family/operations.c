@@ -2,6 +2,7 @@
  * haven-data. */
 #include "database/mysql_family/config/validate.h"
 #include "database/mysql_family/family.h"
+#include "database/mysql_family/replication/relay_target.h"
 #include "database/mysql_family/saved_state.h"
 
 #include "base/path.h"
@@ -195,6 +196,8 @@ static enum data_step_result adopt_try_start(struct data_context *d)
 const struct data_operations maria_operations = {.get_replay_state = get_replay_state,
                                                  .pause = pause_replay,
                                                  .resume = resume_replay,
+                                                 .check_target = maria_check_target,
+                                                 .replay_to_target = maria_replay_to_target,
                                                  .check_restart = check_restart,
                                                  .rebuild_begin = rebuild_begin,
                                                  .rebuild_prepare = rebuild_prepare,

@@ -151,7 +151,7 @@ void pg_find_installation(struct data_context *d)
 
         if (version == 0 && debian)
                 version = named;
-        if (p->bin_dir[0] == '\0' || (version != 0 && p->version != version)) {
+        if (p->bin_dir[0] == '\0' || p->version == 0 || (version != 0 && p->version != version)) {
                 p->bin_dir[0] = '\0';
                 p->version = version;
                 if (d->settings.programs[0] == '\0')

@@ -4,6 +4,7 @@
 #include "database/postgresql/config/settings.h"
 #include "database/postgresql/replication/apply_delay.h"
 #include "database/postgresql/replication/history_check.h"
+#include "database/postgresql/replication/recovery_target.h"
 
 #include <string.h>
 
@@ -136,6 +137,8 @@ const struct data_operations pg_operations = {.get_replay_state = get_replay_sta
                                               .is_settled = is_settled,
                                               .pause = pause_replay,
                                               .resume = resume_replay,
+                                              .check_target = pg_check_target,
+                                              .replay_to_target = pg_replay_to_target,
                                               .check_restart = check_restart,
                                               .rebuild_begin = pg_rebuild_begin,
                                               .rebuild_prepare = pg_rebuild_prepare,

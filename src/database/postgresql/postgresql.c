@@ -287,6 +287,10 @@ static enum data_replica_state classify_data_while_stopped(struct data_context *
                 return DATA_REPLICA_STALE;
         if (!data_state_node_ever_had_data(&d->persistent)) {
                 if (!pg->control.valid)
+                        pg_find_installation(d);
+                if (pg->install.bin_dir[0] == '\0' || pg->install.version == 0)
+                        return DATA_REPLICA_UNKNOWN; /* Only PostgreSQL's programs can tell whether it is unused. */
+                if (!pg->control.valid)
                         pg_control_read(d);
                 if (pg_is_unused_database(d))
                         return DATA_REPLICA_EMPTY;
@@ -460,6 +464,10 @@ static void inspect_server(struct data_context *d)
         d->observed.position = d->inspection.received = pg->state.position;
         d->inspection.applied = pg->state.waiting_for_wal ? pg->state.position : pg->state.replayed;
         d->observed.data = classify_data_while_running(d);
+        if (d->replay_target != 0) { /* The server is no primary even if its recovery has ended. */
+                d->observed.role = DATA_ROLE_REPLICA;
+                return;
+        }
         pg_inspect_replicas(d);
         if (pg->state.in_recovery) {
                 d->observed.waits = d->observed.complete = d->observed.answers =

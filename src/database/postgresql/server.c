@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "database/error_text.h"
 #include "database/postgresql/replication/history_check.h"
+#include "database/postgresql/replication/recovery_target.h"
 #include "database/postgresql/storage/layout.h"
 
 #include <errno.h>
@@ -216,8 +217,8 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
         struct pg_engine *pg = pg_get_engine(d);
         const struct pg_overrides *all = pg_overrides_compute(d, control);
         char config[PG_PATH_SIZE], set[] = "-c", keep[] = "wal_recycle=off";
-        char *argv[8 + 2 * PG_OVERRIDES_MAX] = {PG_PROGRAM_PATH(d, "postgres"), "-D", d->settings.data, set,
-                                                config};
+        char *argv[8 + PG_TARGET_OPTIONS_MAX + 2 * PG_OVERRIDES_MAX] = {PG_PROGRAM_PATH(d, "postgres"), "-D",
+                                                                        d->settings.data, set, config};
         size_t n = 5;
 
         text_format(config, sizeof(config), "config_file=%s/" PG_MAIN_CONF_FILE, d->settings.data);
@@ -228,6 +229,8 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
                 argv[n++] = set;
                 argv[n++] = options[i];
         }
+        if (d->replay_target != 0)
+                n += pg_target_add_options(d, argv + n);
         if (spooled) {
                 argv[n++] = set;
                 argv[n] = keep;

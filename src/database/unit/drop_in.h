@@ -15,8 +15,8 @@ struct drop_in {
         char unit[UNIT_NAME_SIZE];
         char name[UNIT_NAME_SIZE]; /* GROUP.RESOURCE */
         char user[UNIT_NAME_SIZE];
-        char state
-                [512]; /* haven-data's directory, in which the server has its log and temporary files; may be "". */
+        /* haven-data's directory, in which the server has its log and temporary files; may be "". */
+        char state[512];
         bool is_ours; /* Set by drop_in_read(): the commands belong to this installation of haven. */
 };
 

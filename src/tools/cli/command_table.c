@@ -190,18 +190,20 @@ const struct command cli_commands[] = {
          "Moves the group to NODE, exactly as 'haven move' does. See 'haven move --help'.\n\n"
          "  haven switchover shop-db beta\n",
          command_move},
-        {"database", "status|pause|resume|restart|rebuild|adopt GROUP [NODE]", 2, 5,
+        {"database", "status|pause|replay|resume|restart|rebuild|adopt GROUP [NODE]", 2, 5,
          BIT(OPTION_JSON) | BIT(OPTION_ACCEPT_LOSS) | BIT(OPTION_FORCE),
          "inspect or maintain the database servers of a group",
          "Runs an operation on the PostgreSQL, MariaDB or MySQL server of GROUP on NODE, and prints its progress.\n"
          "You can run the command on any node. See haven-database(8).\n\n"
          "  status    Shows the state of each server.\n"
          "  pause     Stops applying changes on a replica, for a backup. The replica stays synchronous.\n"
+         "  replay    Lets a delayed replica apply the changes before a given time, and pauses it there.\n"
          "  resume    Ends a pause. Fails if the pause ended early, so that a backup script can notice.\n"
          "  restart   Restarts one server, or all in turn with a switchover.\n"
          "  rebuild   Replaces a replica's data with a new copy of the primary's.\n"
          "  adopt     Starts a stopped group with the data that you have restored on NODE.\n\n"
          "  haven database pause shop-db db2 for 2h\n"
+         "  haven database replay shop-db db3 until '2025-06-01 14:00:00'\n"
          "  haven database restart shop-db\n"
          "  haven database rebuild shop-db db2\n"
          "  haven database adopt shop-db db1 --accept-loss\n",

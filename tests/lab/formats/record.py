@@ -240,6 +240,24 @@ def test_postgresql(lab, servers):
     save("database-state", "haven-data's state file and marker on the primary %s." % primary, marks)
 
 
+def test_database_unit(lab, servers):
+    s = packaged_databases.Site(lab, servers, "mariadb", timing=NO_DEATH)
+    node = s.c["alpha"]
+    trace = Trace(node)
+    node.sh("haven restart")
+    s.wait_redundant()
+    s.sh("alpha", "mariadb -e 'flush tables with read lock; do sleep(5)'; systemctl restart UNIT")
+    s.sh("alpha", "haven database replay shop alpha until '2025-06-01 14:00:00 UTC' || true")
+    s.wait_redundant()
+    s.sh("alpha", "systemctl stop UNIT")
+    calls = trace.end()
+    to_core, to_helper = sent(calls, "haven-data", 3), received(calls, "haven-data", 3)
+    save("database-unit", "Messages between haven-core and haven-data on a primary that is locked, restarted and stopped.",
+         [("locked", first(to_core, b'"locked"')), ("suspended", first(to_core, b'"suspended"')),
+          ("stopped", first(to_core, b'"out_of_service"')), ("moving", first(to_helper, b'"moving"')),
+          ("replay", first(to_helper, b'"replay"'))])
+
+
 def test_superseded(lab):
     """Only DRBD sets the member, so a program calls the release's encoder."""
     source = pathlib.Path(json.loads(pathlib.Path(build(), "meson-info/meson-info.json").read_bytes())["directories"]["source"])

@@ -216,7 +216,9 @@ void core_database_command(struct core *core, const struct request *r, struct ap
                 .slot = slot,
                 .call.data = {.id = 1 + randombytes_uniform(UINT32_MAX),
                               .operation = data_operation_from_name(r->operation),
-                              .seconds = (uint32_t)((r->duration.us + 999999) / 1000000),
+                              .seconds = data_operation_from_name(r->operation) == DATA_OP_REPLAY
+                                                 ? r->until
+                                                 : (uint32_t)((r->duration.us + 999999) / 1000000),
                               .accept_loss = r->accept_loss,
                               .expires = call_start_deadline_ms()}};
         text_copy(c->call.group, sizeof(c->call.group), r->group);

@@ -312,24 +312,42 @@ static enum data_step_result abandon_relay_log(struct data_context *d, const cha
         return d->observed.data == DATA_REPLICA_VERIFIED ? DATA_STEP_PENDING : DATA_STEP_DONE;
 }
 
+static bool position_applier(struct maria_engine *m, const struct relay_search *s, bool strict)
+{
+        return maria_execute(m, "set global slave_parallel_threads = 0, global gtid_strict_mode = %d",
+                             strict) &&
+               maria_execute(
+                       m,
+                       "change master to master_use_gtid = no, master_delay = 0, relay_log_file = '%s', relay_log_pos = %llu",
+                       s->file, (unsigned long long)s->offset);
+}
+
+static bool start_applier_until(struct maria_engine *m, const char *file, unsigned long long offset)
+{
+        return maria_execute(m, "start slave sql_thread until relay_log_file = '%s', relay_log_pos = %llu",
+                             file, offset);
+}
+
 /* Strict mode stops the SQL thread at a transaction that has been applied already. It is therefore off only for a
  * single transaction that `overtakes` another. */
 static bool start_applying(struct maria_engine *m, const struct relay_search *s, bool overtakes)
 {
-        unsigned long long offset = s->offset;
+        return position_applier(m, s, !overtakes) &&
+               (overtakes ? start_applier_until(m, s->file, s->offset + 1)
+                          : maria_execute(m, "start slave sql_thread"));
+}
 
-        if (!maria_execute(m, "set global slave_parallel_threads = 0, global gtid_strict_mode = %d",
-                           !overtakes) ||
-            !maria_execute(
-                    m,
-                    "change master to master_use_gtid = no, master_delay = 0, relay_log_file = '%s', relay_log_pos = %llu",
-                    s->file, offset))
+bool maria_apply_until(struct data_context *d, const char *file, uint64_t offset)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (m->state.slave.io_running && !maria_stop_io_thread(m))
                 return false;
-        return overtakes ? maria_execute(
-                                   m,
-                                   "start slave sql_thread until relay_log_file = '%s', relay_log_pos = %llu",
-                                   s->file, offset + 1)
-                         : maria_execute(m, "start slave sql_thread");
+        struct relay_search s = find_unapplied_transaction(d, NULL);
+        if (!s.found && !s.interrupted)
+                text_copy(m->sql_error, sizeof(m->sql_error),
+                          s.read_error[0] ? s.read_error : "no transaction is left");
+        return s.found && position_applier(m, &s, false) && start_applier_until(m, file, offset);
 }
 
 /* The search for unapplied transactions is repeated until it finds none, because parallel workers may have

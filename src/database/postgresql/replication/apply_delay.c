@@ -26,7 +26,8 @@ void pg_update_apply_delay(struct data_context *d)
 {
         struct pg_engine *pg = pg_get_engine(d);
 
-        if (pg->state.delay == d->desired.delay || (d->desired.delay == 0 && !is_delay_set_by_haven(d)))
+        if (d->replay_target != 0 || pg->state.delay == d->desired.delay ||
+            (d->desired.delay == 0 && !is_delay_set_by_haven(d)))
                 return;
         /* The delay belongs in the generated haven_replication.conf (config/settings.h), because a value set
          * with ALTER SYSTEM would be copied to other nodes. A server that an earlier haven release started

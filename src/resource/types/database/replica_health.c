@@ -39,6 +39,7 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_UNSAFE_SHUTDOWN] = &problem_data_unsafe_shutdown,
         [DATA_WARN_REFUSES_WRITES] = &problem_data_promotion_blocked,
         [DATA_WARN_COPIES_KEPT] = &problem_data_copies_kept,
+        [DATA_WARN_COMMITS_LOCKED] = &problem_writes_suspended,
 };
 
 static bool is_serving(const struct data_observed_state *is)
@@ -97,6 +98,8 @@ static void raise_warning(const struct resource *r, const struct data_desired_st
 
         if (kind == DATA_WARN_REFUSES_WRITES && want->goal == DATA_GOAL_PRIMARY)
                 p->severity = SEVERITY_SERVICE_DOWN;
+        if (kind == DATA_WARN_COMMITS_LOCKED)
+                problem_set_remedy(p, "end the session that holds the lock, and take backups on a replica");
         /* A replica may be unable to copy the data until the primary runs the same release. */
         if (kind == DATA_WARN_RESTART_NEEDED && want->goal == DATA_GOAL_PRIMARY &&
             __builtin_popcountll(want->set) == 1)

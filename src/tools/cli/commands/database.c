@@ -17,6 +17,7 @@
 struct cli_db_context {
         const struct arguments *arguments;
         const char *operation, *group;
+        uint32_t until; /* the target of `replay`, in Unix time */
         enum cli_status status;
         char last_printed[1024]; /* the last progress line, to avoid repeating it */
 };
@@ -149,6 +150,8 @@ static json_t *cli_db_start_operation(struct cli_db_context *run, const char *no
 
         if (run->arguments->given[OPTION_ACCEPT_LOSS])
                 json_object_set_new(request, "accept_loss", json_true());
+        if (strcmp(operation, "replay") == 0)
+                json_object_set_new(request, "until", json_integer(run->until));
         json_auto_t *answer = request_or_fail(run, node, request);
         json_t *server = json_incref(json_object_get(answer, "database"));
         if (answer && !server)
@@ -467,6 +470,31 @@ static void pause_replica(struct cli_db_context *run, const char *node)
                                    duration ? duration : "");
 }
 
+/* Parses "2025-06-01 14:00:00", in local time unless "UTC" or an offset follows. Returns 0 for an invalid time. */
+static uint32_t parse_time(const char *text)
+{
+        struct tm given = {.tm_isdst = -1};
+        const char *zone = strptime(text, strlen(text) > 10 && text[10] == 'T' ? "%FT%T " : "%F %T ", &given);
+        const char *end = !zone || !zone[0]          ? zone
+                          : strcmp(zone, "UTC") == 0 ? ""
+                                                     : strptime(zone, "%z", &given);
+
+        if (!end || end[0])
+                return 0;
+        struct tm normal = given;
+        int64_t time = zone[0] ? (int64_t)timegm(&normal) - given.tm_gmtoff : mktime(&normal);
+        return time > 0 && time <= UINT32_MAX && normal.tm_mday == given.tm_mday ? (uint32_t)time : 0;
+}
+
+static void replay_replica(struct cli_db_context *run, const char *node)
+{
+        const char *time = run->arguments->positional[4];
+
+        run->until = parse_time(time);
+        if (cli_db_run_operation(run, node, "replay", NULL))
+                cli_db_report_done(run, node, "replay has stopped before %s, and the data can be read", time);
+}
+
 static void resume_replica(struct cli_db_context *run, const char *node)
 {
         if (cli_db_run_operation(run, node, "resume", NULL))
@@ -517,6 +545,7 @@ static const struct database_subcommand {
         {"status", show_status, false, false},    {"pause", pause_replica, true, false},
         {"resume", resume_replica, true, false},  {"restart", cli_db_restart, false, false},
         {"rebuild", rebuild_replica, true, true}, {"adopt", make_node_data_authoritative, true, true},
+        {"replay", replay_replica, true, false},
 };
 
 static enum cli_status validate_pause_duration(const struct command *command, const struct arguments *a)
@@ -550,6 +579,13 @@ static enum cli_status check_arguments(const struct command *command, const stru
                         command,
                         "'adopt' makes the data on %s the group's data, and discards any newer writes on other nodes; to confirm, add --accept-loss",
                         a->positional[2]);
+        if (subcommand->run == replay_replica)
+                return a->count == 5 && strcmp(a->positional[3], "until") == 0 &&
+                                       parse_time(a->positional[4]) != 0
+                               ? CLI_OK
+                               : command_usage_error(
+                                         command,
+                                         "expected 'until' and a time such as \"2025-06-01 14:00:00\" after the node name");
         if (a->count > 3 && subcommand->run != pause_replica)
                 return command_usage_error(command, "unexpected argument '%s'", a->positional[3]);
         return a->count > 3 ? validate_pause_duration(command, a) : CLI_OK;

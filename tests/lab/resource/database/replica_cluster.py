@@ -65,6 +65,10 @@ class Database:
         if self.engine == "postgresql":
             end = self.sql(primary, "select pg_current_wal_flush_lsn()")
             wait_for(lambda: self.sql(name, "select pg_last_wal_receive_lsn() >= '%s'" % end) == "t", 120, "the WAL is received", 0.2)
+        elif self.engine == "mysql":
+            query = ("select gtid_subset('%s', concat(@@gtid_executed, ',', received_transaction_set)) "
+                     "from performance_schema.replication_connection_status" % self.sql(primary, "select @@gtid_executed"))
+            wait_for(lambda: self.sql(name, query) == "1", 120, "the binary log is received", 0.2)
         else:
             end = self.sql(primary, "select @@gtid_binlog_pos")
             wait_for(lambda: end in self.sql(name, "show slave status").split("\t"), 120, "the binary log is received", 0.2)

@@ -90,25 +90,35 @@ def test_a_newer_server_is_taken_node_by_node(copies):
             assert os.path.samefile("/proc/%d/exe" % pid, os.path.join(d.lab.directory, name + ".srv/programs/postgres"))
 
 
+OTHER_GROUP = 'group other { nodes = {alpha}  process idle { command = "/bin/sleep 3600" } }\n'
+
+
+def reload_all(c, text):
+    c.reconfigure(text)
+    for node in c.running():
+        node.haven("reload")
+
+
 def test_data_that_was_converted_for_a_new_release(copies):
     """By pg_upgrade, without haven. It is another database, so a person says that it counts; the others get a copy, also where the
     new release's package has made an empty one."""
     d = copies(nodes=2)
     d.wait_current()
-    for name in reversed(d.names):
-        assert d.c[name].stop() == 0
-    new = HOME + "/lab/new"
+    text, new = d.c.text, HOME + "/lab/new"
+    d.c.haven("stop", "db", "--wait")
+    reload_all(d.c, text[:text.index("group db")] + OTHER_GROUP)
+    epoch = d.c.wait_group("other")["groups"][0]["epoch"]
+    wait_for(lambda: not any(machine.pids("haven-data") for machine in d.c.machines()), 60, "haven has released the servers")
     for name in d.names:
         d.as_postgres(name, PROGRAMS + "/initdb", "-D", new, "-A", "trust", "--no-sync")
     d.as_postgres("alpha", "sh", "-c", "cd %s && rm main/standby.signal && echo >main/postgresql.auto.conf && "
                   "%s/pg_upgrade -b %s -B %s -d main -D new -s /srv && cp main/*.conf new" % (HOME + "/lab", *[PROGRAMS] * 3))
-    d.c.reconfigure(d.c.text.replace("data = " + DATA, "data = " + new))
-    for name in d.names:
-        d.c[name].start()
+    reload_all(d.c, text.replace("data = " + DATA, "data = " + new) + OTHER_GROUP)
     wait_for(lambda: "haven move db alpha --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
     d.c.haven("move", "db", "alpha", "--accept-loss")
     d.wait_current()
     d.wait_sql("beta", "select name from before", "alpha")
+    assert [g["epoch"] for g in d.c["alpha"].status()["groups"] if g["name"] == "other"] == [epoch]
 
 
 def test_a_server_that_is_killed_comes_back_by_itself(copies):

@@ -113,10 +113,11 @@ def test_postgresql_recovery_fails_at_a_gap_in_the_archive(play):
     guide, reader, db1 = "docs/backup-postgresql.md", Reader(play), play.server["db1"]
     reader.follow(guide, end="delete from orders")
     lost = play.server["db2"].sh("cd /; runuser -u postgres -- psql -Atc 'select pg_walfile_name(pg_switch_wal())'").stdout.strip()
-    reader.follow(guide, "delete from orders", "--type=time")
+    reader.follow(guide, "delete from orders", "--pg1-path")
+    reader.follow(guide, "haven stop", "--delta")
     db1.sh("rm /var/lib/pgbackrest/archive/shop/*/*/%s-*" % lost)
     with pytest.raises(AssertionError, match="haven database adopt") as failure:
-        reader.follow(guide, "--type=time")
+        reader.follow(guide, "--delta")
     assert "recovery ended before configured recovery target was reached" in str(failure.value)
     assert play.status("db1")["groups"][0]["state"] != "started"
 

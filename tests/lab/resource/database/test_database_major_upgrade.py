@@ -104,3 +104,15 @@ def test_remedy_restarts_a_primary_that_has_no_replica(request, lab, monkeypatch
     p.c.haven("start", GROUP, "--wait")
     assert p.runs_new_program("alpha")
     p.writer.wait_commit()
+
+
+def test_first_start_continues_when_the_programs_have_been_installed(request, lab):
+    c = databases_haven.make_cluster(lab, "postgresql")
+    request.node.haven_clusters = [c]
+    c.machine("beta").run("mount", "-t", "tmpfs", "empty", "/usr/lib/postgresql")
+    for node in c.nodes.values():
+        node.start()
+    wait_cause(c, FAILING, "beta", "is not installed")
+    assert "existing data was found" not in c.haven("status", check=False).stdout
+    c.machine("beta").run("umount", "/usr/lib/postgresql")
+    c.wait_group(GROUP, "alpha", timeout=60)

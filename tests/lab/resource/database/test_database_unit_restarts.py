@@ -1,10 +1,12 @@
 """A restart, stop or start of a database's unit has the effect and the exit status that it has on one server."""
+import os
 import re
 
 import pytest
 
 from databases_haven import GROUP
 from lab import health, now, wait_for
+from lab.server import install_haven
 from lab.tools import PG_VERSION
 from lab.watched import quiet_for
 from packaged_databases import PACKAGES, Site
@@ -12,6 +14,7 @@ from packaged_databases import PACKAGES, Site
 pytestmark = pytest.mark.memory
 every_engine = pytest.mark.parametrize("engine", list(PACKAGES))
 debian_engines = pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
+EARLIER = os.environ.get("HAVEN_EARLIER_BUILD")
 APPLICATION = 'process app { command = "/usr/bin/sleep 3600" }\ncheck tcp { address = 127.0.0.1  port = %d  interval = 500ms }'
 SLOW_SHUTDOWN = "archive_mode = on\narchive_command = 'sleep 4'"
 # The files pass the validation, and the start fails.
@@ -108,6 +111,11 @@ def test_stopped_unit_stays_stopped(lab, servers, engine):
     quiet_for(3)
     assert not s.servers("beta") and s.c.machine("beta").holds(s.c.address)
     s.sh("beta", "systemctl start UNIT\n" + s.write_once)
+    s.sh("beta", "systemctl stop UNIT; haven restart")
+    quiet_for(3)
+    assert not s.servers("beta")
+    s.sh("beta", "systemctl start UNIT")
+    s.writer.wait_commit()
     s.sh("alpha", "systemctl start UNIT")
     s.wait_redundant()
     s.c.haven("move", GROUP, "alpha")
@@ -169,3 +177,29 @@ def test_unit_is_identified_by_its_data_directory(lab, servers):
     s.unit = "postgresql-second.service"
     s.check()
     assert "haven" not in s.sh("alpha", "systemctl cat postgresql-%s" % PG_VERSION)
+
+
+@debian_engines
+@pytest.mark.skipif(not EARLIER, reason="HAVEN_EARLIER_BUILD does not name the build of the last release")
+def test_unit_works_during_a_rolling_upgrade(lab, servers, engine):
+    s = Site(lab, servers, engine, product=os.path.abspath(EARLIER))
+
+    def install(name):
+        s.sh(name, "rm /usr/local/*bin/haven* /usr/local/libexec/haven/*")
+        install_haven(s.c.server[name].root)
+        s.sh(name, "/usr/local/libexec/haven/haven-unit refresh")
+
+    install("beta")  # The earlier haven-data keeps running with the new drop-in.
+    running = s.servers("beta")
+    s.sh("beta", "systemctl restart UNIT")
+    s.wait_replaced("beta", running)
+    install("alpha")
+    s.sh("alpha", "haven restart")
+    wait_for(lambda: "haven-data" in s.sh("alpha", "systemctl show -P ReadWritePaths UNIT"), 60, "the new haven-data runs", 0.3)
+    s.wait_redundant()
+    s.sh("alpha", "systemctl restart UNIT\n" + s.write_once)
+    assert s.roles()[0] == "alpha"
+    s.sh("alpha", "systemctl stop UNIT")
+    s.c.wait_group(GROUP, "beta")
+    s.sh("alpha", "systemctl start UNIT")
+    s.check()

@@ -121,6 +121,18 @@ def test_commits_that_wait_for_a_failed_replica_are_critical(lab, servers, engin
     health.wait_cleared(s.c, "writes-suspended")
 
 
+@pytest.mark.parametrize("engine", ["mariadb", "mysql"])
+def test_commits_that_wait_for_a_global_lock_are_critical(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    backup = s.c.machine("alpha").start("backup", "mariadb", "-S", "/run/mysqld/mysqld.sock", "-e",
+                                        "flush tables with read lock; do sleep(600)")
+    assert "global lock" in health.wait_problem(s.c, "writes-suspended")["cause"]
+    assert s.c["alpha"].status()["health"] == "critical"
+    backup.stop()
+    s.writer.wait_commit()
+    health.wait_cleared(s.c, "writes-suspended")
+
+
 def test_check_warns_only_of_a_unit_that_haven_does_not_control(lab, servers):
     s = Site(lab, servers, "mariadb")
     s.sh("beta", "systemctl enable UNIT mariadb.socket")
