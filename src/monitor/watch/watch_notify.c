@@ -1,5 +1,6 @@
 /* Decides which alert is notified of which monitored service, and when. Handles dependencies, flapping and
  * reminders. Runs in haven-core. */
+#include "config/alert.h"
 #include "monitor/watch/watch_internal.h"
 
 #include <stdio.h>
@@ -163,12 +164,16 @@ static void send_notification(const struct notify_context *ctx, struct watch_tar
         struct watch_notification notice = {.alert = alert, .event = on, .target = t};
         char name[WATCH_TARGET_NAME_SIZE];
 
-        if ((a->on & on) == 0)
+        if ((config_alert_get_types(a) & on) == 0)
                 return;
         snprintf(notice.id, sizeof(notice.id), "%s %s %s %lld.%u", a->name, config_alert_event_name(on),
                  watch_target_name(ctx->w, t, name), (long long)about_us,
                  t->incident.notify_state[alert].reminder_count);
         ctx->on_notification(ctx->user, &notice);
+        /* Flapping opens a pager's incident, even if no failure has. */
+        if (on == ALERT_FLAPPING && config_alert_is_pager(a) && !t->incident.notify_state[alert].notified)
+                t->incident.notify_state[alert] =
+                        (struct incident_notify_state){.notified = true, .notified_at = ctx->time->now};
 }
 
 /* Returns true if the failure has lasted as long, and has occurred as often, as the alert requires. */
@@ -193,7 +198,7 @@ static void notify_matching_alerts(const struct notify_context *ctx, struct watc
                 const struct config_alert *a = &ctx->w->config->alert[i];
 
                 if (!watch_alert_applies_to(ctx->w, a, t) ||
-                    (s.failure == ALERT_UNKNOWN && !(a->on & ALERT_UNKNOWN)))
+                    (s.failure == ALERT_UNKNOWN && !(config_alert_get_types(a) & ALERT_UNKNOWN)))
                         continue;
                 if (s.failure && !acknowledged &&
                     !period_list_contains(a->period, a->period_count, ctx->time->weekday, ctx->time->minute))
@@ -219,6 +224,14 @@ static void detect_flapping(const struct notify_context *ctx, struct watch_targe
                 t->incident.flapping = false;
                 t->incident.changed = true;
         }
+}
+
+bool watch_target_has_notified(const struct watches *w, const struct watch_target *t, const char *alert)
+{
+        for (size_t i = 0; i < w->config->alert_count; i++)
+                if (t->incident.notify_state[i].notified && strcmp(w->config->alert[i].name, alert) == 0)
+                        return true;
+        return false;
 }
 
 bool watch_target_is_settled(const struct watch_target *t)

@@ -213,6 +213,7 @@ struct resource {
         bool probe;
         bool cut_off;    /* Clients cannot reach this virtual IP on this node. */
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
+        char ineligible_message[RESOURCE_MESSAGE_SIZE];
         /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
         bool less_preferred;
         /* The started resource does not stay up, although something other than haven restarts it. It is shown as
@@ -239,7 +240,8 @@ struct resource {
         instant external_restart_end;
         /* A bit for each check of the group that is down because this program is hung. */
         unsigned hung_checks;
-        enum resource_pause pause; /* See resource_begin_pause(). */
+        int64_t stop_began_us, stop_ended_us; /* See struct engine_resource_view. */
+        enum resource_pause pause;            /* See resource_begin_pause(). */
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;
@@ -321,6 +323,11 @@ const char *resource_begin_pause(struct resource *r);
 void resource_end_pause(struct resource *r);
 /* Returns the progress of the last of these two calls. After RESOURCE_PAUSE_FAILED, `*ret_why` is the reason. */
 enum resource_pause resource_get_pause(const struct resource *r, const char **ret_why);
+/* Returns true if a pause would interrupt no start or stop. */
+bool resource_is_group_settled(const struct resource *r);
+/* Stops the services after the starting resource `r` that were started outside haven. Call this function until it
+ * returns true. */
+bool resource_stop_stray_services(struct resource *r);
 /* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
 const struct config_group *resource_find_group(const struct resource *r);
 /* Returns true if `node` is one of the nodes of the resource's group. */
