@@ -200,7 +200,8 @@ static bool move_old_cluster_state_to_backup(struct install_context *install)
 static bool check_installed_config(struct install_context *install)
 {
         fflush(stdout);
-        return command_check(command_find("check"), &(struct arguments){0}) == CLI_OK ||
+        return command_check(command_find("check"),
+                             &(struct arguments){.socket = PATH_RUN_DEFAULT "/" PATH_SOCKET}) == CLI_OK ||
                set_install_error(
                        install,
                        "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
