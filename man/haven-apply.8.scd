@@ -40,7 +40,7 @@ See *reload* in *haven*(8) for what a change restarts.
 
 The command then waits until the groups that were running have started again and their checks have passed, and until a new witness, disk or
 etcd answers this node. If that fails, it restores the previous version, waits for the groups again, and exits with status 1. A program that
-runs but does not answer, for example because of a wrong port, counts as failed only after the longest *start-timeout* in its group. A group
+runs but fails its check, for example because of a wrong port, counts as failed only after the longest *start-timeout* in its group. A group
 that was down before the change causes no rollback.
 
 The command also waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is

@@ -21,8 +21,9 @@ A check starts as _unknown_. It is _up_ after *rise* consecutive successes, and 
 A _local error_, such as a lack of file descriptors or a missing source address, prevents a probe but is not a failure of the service. After
 *fall* of them in a row, the check is _unknown_. A probe that fails while the checker itself stalls is repeated once.
 
-After a group has started, a refused connection or a late response does not count until the check has been up once, or for the longest
-*start-timeout* of its *service*, *process*, *script* and *ocf* resources.
+After a group has started, no failure counts until the check has been up once, or for the longest *start-timeout* of its *service*,
+*process*, *script* and *ocf* resources. A lower *start-timeout* thus undoes a bad switchover sooner. Health is critical if a check is still
+failing 25s after the outage began. With *report-only*, only a refused connection or a late response is ignored.
 
 ## Slow services
 

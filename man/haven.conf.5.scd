@@ -415,7 +415,10 @@ groups only if those groups have no node in common.
 
 A unit that fails, or that you stop with *systemctl*, is restarted according to the group's *restart* setting. If systemd itself restarts
 the unit (Restart=), haven counts a failure only if the unit is not running stably again within *start-timeout*. A unit that is still
-crashing after 10s is reported as *resource-failed*, and haven adds no restarts of its own. A unit that you freeze also has *start-timeout*.
+crashing after 10s is reported as *resource-failed*, and haven adds no restarts of its own. A switchover to such a unit is undone.
+A successful exit under Restart=always, as of a worker after a batch, is no failure.
+
+A unit that you freeze also has *start-timeout*.
 *systemctl restart* is no failure if it ends within *stop-timeout* plus *start-timeout*; see also *haven-checks*(7).
 A package that stops the unit has as long to start it. haven enables the unit meanwhile, because Debian's packages start no disabled unit.
 If the package leaves the unit stopped, haven starts it. Starts by haven do not count toward the unit's StartLimitBurst=.

@@ -123,6 +123,8 @@ struct core {
                 /* bit i: an alert has reported check i as down, and none has reported its recovery yet */
                 uint8_t down_checks;
                 uint8_t excused_checks; /* bit i: check i is down for maintenance or an operator's restart */
+                uint8_t unready_checks; /* bit i: check i has failed in the startup grace period */
+                char unready_text[160]; /* the last such failure */
                 uint8_t passed_on_node; /* as `passed_checks`, but a local restart does not reset it */
                 bool restarted;         /* see struct check_history */
                 bool failed_in_start;   /* a resource has failed since the latest start or resumption began */

@@ -600,6 +600,21 @@ void engine_forbid_restarts(struct engine *e, int group, bool forbidden)
         engine_group(e, group)->restarts_forbidden = forbidden;
 }
 
+bool resource_is_on_trial(const struct resource *r)
+{
+        for (const struct resource_group *g = r->context->groups; g; g = g->next)
+                if (strcmp(g->name, r->group) == 0)
+                        return g->restarts_forbidden;
+        return false;
+}
+
+static bool delays_verification(const struct resource_group *g, const struct resource *r)
+{
+        if (r->state != RESOURCE_STARTED)
+                return !group_runs_without(g, r);
+        return r->crashes > 0 && !config_resource_is_independent(&r->config);
+}
+
 enum engine_progress engine_get_progress(const struct engine *e, int group)
 {
         const struct resource_group *g = engine_group(e, group);
@@ -607,7 +622,7 @@ enum engine_progress engine_get_progress(const struct engine *e, int group)
         if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->stop_queue_count > 0)
                 return ENGINE_PROGRESS_NOT_UP;
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->state != RESOURCE_STARTED && !group_runs_without(g, g->resource[i]))
+                if (delays_verification(g, g->resource[i]))
                         return ENGINE_PROGRESS_NOT_UP;
         return group_lacks_needed_resource(g) ? ENGINE_PROGRESS_UP_IN_PART : ENGINE_PROGRESS_UP;
 }

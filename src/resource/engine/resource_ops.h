@@ -218,6 +218,7 @@ struct resource {
         /* The started resource does not stay up, although something other than haven restarts it. It is shown as
          * failed, and haven adds no restarts of its own. */
         bool keeps_crashing;
+        unsigned crashes; /* How often it was restarted in that way since it last ran stably. */
         bool stray; /* The resource is running here but was started outside haven (RESOURCE_EV_STRAY). */
         /* The instance that was started outside haven cannot damage data, because it is a read-only mount. */
         bool stray_is_harmless;
@@ -323,6 +324,8 @@ void resource_end_pause(struct resource *r);
 enum resource_pause resource_get_pause(const struct resource *r, const char **ret_why);
 /* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
 const struct config_group *resource_find_group(const struct resource *r);
+/* Returns true while a failure would undo the switchover that has started the resource. */
+bool resource_is_on_trial(const struct resource *r);
 /* Returns true if `node` is one of the nodes of the resource's group. */
 bool resource_is_allowed_on(const struct resource *r, int node);
 /* Builds the path RUN_DIR/KIND.GROUP.NAME, for state that must survive a restart of haven-core. Returns

@@ -15,7 +15,7 @@ resource_types = {
   'process': ['process.c'],
   'realserver': ['realserver.c'],
   'script': ['script.c'],
-  'service': ['service.c', 'systemd_bus.c', 'unit_command.c', 'unit_processes.c'],
+  'service': ['restarts.c', 'service.c', 'systemd_bus.c', 'unit_command.c', 'unit_processes.c'],
 }
 
 resource_settings_sources = []

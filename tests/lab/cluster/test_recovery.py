@@ -40,7 +40,8 @@ CHECK = 'check http { url = "http://127.0.0.1:8080/"  interval = 200ms }'
 class Site:
     def __init__(self, lab, cluster, settings="", everywhere=False, others=(), more=""):
         self.directory = Path(lab.directory)
-        server = 'process app { command = "/usr/bin/python3 %s %s" }' % (program(lab, "server.py", SERVER), lab.directory)
+        server = 'process app { command = "/usr/bin/python3 %s %s"  start-timeout = 10s }' % (
+            program(lab, "server.py", SERVER), lab.directory)
         body = "restart = \"1 in 5m\"\n%s\n%s" % (settings, CHECK)
         web = "group web {\nnodes = {alpha, beta}\neverywhere = yes\n%s\n%s\n}\n" % (server, body) if everywhere else \
             group_text("web", NODES, lab.floating(), body, first=server)

@@ -85,6 +85,24 @@ def test_a_service_may_warm_up_for_its_start_timeout(lab, cluster):
     assert now() - began > 25
 
 
+@pytest.mark.parametrize("mode", ["error", "hang"])
+def test_failures_during_the_start_restart_nothing_but_are_critical(lab, cluster, mode):
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    start(c)
+    c.haven("stop", "web", "--wait")
+    before = count(c, HARM)
+    pages.set_mode(control(lab), mode)
+    c.haven("start", "web")
+    sleep(20)
+    assert c["alpha"].status()["health"] != "critical"
+    sleep(10)
+    assert {node.status()["health"] for node in c.nodes.values()} == {"critical"}
+    assert "check http" in wait_problem(c, "group-not-running")["cause"]
+    pages.set_mode(control(lab), "")
+    wait_cleared(c, "group-not-running")
+    assert count(c, HARM) == before
+
+
 def test_a_maintenance_page_is_excused_for_ten_minutes(lab, cluster):
     c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
     before = start(c)
@@ -115,6 +133,7 @@ def test_apply_succeeds_behind_a_maintenance_page(lab, cluster, change):
     wait_check(c["alpha"], " down ", "Retry-After")
     c.configure("alpha", c.text.replace("process shop", change + "\n process shop"))
     c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", c.config_path("alpha"), timeout=40)
+    sleep(60)  # A restarted group has its start-timeout.
     assert count(c, {"group-broken", "group-failed"}) == 0
     pages.set_mode(control(lab), "error")
     wait_for(lambda: count(c, {"group-broken", "group-failed"}), FAILURE, "the end of the excuse is noticed")

@@ -60,7 +60,7 @@ class Shop:
         (self.directory / "shop.py").write_text(SHOP)
         c = self.c = databases_haven.make_cluster(lab, engine)
         request.node.haven_clusters = [c]
-        c.reconfigure(c.text.replace("    address ", """    process app { command = "/usr/bin/python3 %s/shop.py %s" }
+        c.reconfigure(c.text.replace("    address ", """    process app { command = "/usr/bin/python3 %s/shop.py %s"  start-timeout = 10s }
     check http { url = "http://127.0.0.1:8080/" }
     address """ % (lab.directory, lab.directory)))
         for name, program in (programs or {}).items():

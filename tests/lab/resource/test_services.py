@@ -6,7 +6,7 @@ import time
 import pytest
 
 from lab import wait_for
-from lab.events import matching_events, wait_event
+from lab.events import matching_events, told, wait_event
 from lab.server import SLEEP
 from lab.status import resource
 from lab.units import SHUTDOWN, active
@@ -268,3 +268,48 @@ def test_a_unit_that_a_package_leaves_stopped_fails_only_if_it_cannot_start(serv
     assert not matching_events(c["alpha"], "group-broken") and active(c["alpha"], "mail@-") == "active"
     c["alpha"].sh("dpkg -c 'systemctl mask --now mail@-; sleep 3; true'")
     c.wait_group("web", "beta", timeout=60)
+
+
+def test_workers_that_exit_after_each_batch_have_not_failed(servers):
+    """Their restarts do not excuse the failure of a check either."""
+    worker = "[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=%d\nExecStart=%s\n"
+    units = {"app": worker % (15, "/bin/sleep 2"), "rare": worker % (3600, "/bin/true"),
+             "busy": worker % (0, "/bin/sleep 1\nExecStartPre=/bin/sleep 0.5\nExecStopPost=/bin/sleep 0.5")}
+    c = servers(units=units, groups=group(units, "check file { path = /var/good }\n"), prepare="touch /var/good")
+    c.start()
+    c.move_when_fit("web", "alpha")
+    c["alpha"].haven("restart")
+    c.wait_group("web", "alpha")
+
+    def has_run_five_times():
+        assert c["alpha"].status()["health"] != "critical" and resource(c["alpha"])["state"] == "started"
+        return int(c["alpha"].sh("systemctl show --value -p NRestarts app").stdout) >= 4
+
+    wait_for(has_run_five_times, 90, "the workers have outlasted start-timeout", 1)
+    assert not told(c["alpha"], "group-broken") and not told(c["alpha"], "outside of haven")
+    c["alpha"].sh("rm /var/good")
+    wait_event(c["alpha"], "group-broken", "check file")
+
+
+@pytest.mark.parametrize("seconds, pause", [(0, 1), (0.5, 0)])
+def test_a_move_into_a_crash_loop_is_undone(servers, seconds, pause):
+    unit = ("[Unit]\nStartLimitIntervalSec=0\n[Service]\nRestart=always\nRestartSec=%s\n"
+            "ExecStart=/bin/sh -c 'test -e /var/good && exec sleep infinity; sleep %s; exit 1'\n" % (pause, seconds))
+    c = servers(units={"app": unit}, prepare="touch /var/good", groups=group(["app"]))
+    c.start()
+    c.move_when_fit("web", "alpha")
+    c["beta"].sh("rm /var/good")
+    moved = c["beta"].haven("move", "web", "beta", check=False)
+    assert moved.returncode == 1 and told(c["beta"], "app.service keeps crashing"), moved
+    c.wait_group("web", "alpha")
+
+    c["alpha"].sh("rm /var/good; systemctl kill -s KILL app")
+    wait_for(lambda: resource(c["alpha"])["state"] == "starting", 8, "the status shows the first crashes")
+
+
+def test_a_move_survives_one_crash(servers):
+    unit = "[Service]\nRestart=always\nExecStart=/bin/sh -c 'mkdir /run/crashed || exec sleep infinity; exit 1'\n"
+    c = servers(units={"app": unit}, groups=group(["app"]))
+    c.start()
+    c.haven("move", "web", "beta")
+    assert c.owner() == "beta" and not told(c["beta"], "group-broken")

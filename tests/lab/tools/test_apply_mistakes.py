@@ -31,7 +31,7 @@ group app {
         directory = /var/tmp
         start-timeout = 3s
     }
-    script hook { command = /usr/local/bin/hook }
+    script hook { start-timeout = 3s  command = /usr/local/bin/hook }
     address 10.77.0.112/24 { }
     check tcp { name = port  address = 10.77.0.112  port = 7001  interval = 500ms }
     check file { name = marker  path = /etc/passwd  interval = 500ms }

@@ -288,6 +288,7 @@ static void log_check_change(struct core *core, int group, int check, bool up, c
         bool was_down = *down & bit;
         unsigned alert = up && was_down ? ALERT_UP : !up && !was_down ? ALERT_DOWN : 0;
 
+        core->started[group].unready_checks &= (uint8_t)~bit;
         *down = up ? *down & (uint8_t)~bit : *down | bit;
         core_log_event(core, up ? "check-up" : "check-down", up ? CODE_CHECK_PASSED : CODE_CHECK_FAILED,
                        core->config->group[group].name, alert, text);
@@ -415,6 +416,23 @@ static void report_stall(struct core *core, int group, const struct config_check
                                  is_stalled ? &target : NULL);
 }
 
+/* A server that is still starting can fail in any way: a proxy, for example, answers with an error. A check that only
+ * reports has no reason to hide such an answer. */
+static bool excuse_during_start(struct core *core, int group, const struct config_check *check,
+                                const struct check_result *result, const char *text)
+{
+        struct group_runtime *r = &core->started[group];
+        int index = (int)(check - core->config->group[group].check);
+
+        if (!core_check_in_startup_grace(core, group, index))
+                return false;
+        if (check->report_only)
+                return result->reason == REASON_REFUSED || result->reason == REASON_RESPONSE_TIMEOUT;
+        r->unready_checks |= (uint8_t)(1U << index);
+        text_copy(r->unready_text, sizeof(r->unready_text), text);
+        return true;
+}
+
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
@@ -457,9 +475,7 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 set_tolerated_checks(core, group, core->started[group].tolerated_checks & ~bit, text);
                 break;
         case CHECK_STATE_DOWN:
-                /* A server that is still starting refuses connections, or accepts them and answers late. */
-                if ((result->reason == REASON_REFUSED || result->reason == REASON_RESPONSE_TIMEOUT) &&
-                    core_check_in_startup_grace(core, group, (int)(check - g->check))) {
+                if (excuse_during_start(core, group, check, result, text)) {
                         restart_check(core, check);
                         break;
                 }
@@ -524,6 +540,7 @@ static void stop_group_checks(struct core *core, int group)
         for (size_t i = 0; core->checker && i < g->check_count; i++)
                 if (!g->check[i].everywhere)
                         checker_stop_check(core->checker, g->check[i].id);
+        core->started[group].unready_checks = 0;
         set_tolerated_checks(core, group, 0, "the group's checks have ended");
 }
 
@@ -571,6 +588,7 @@ static void renumber_check_history(struct group_runtime *r, const struct config_
 
         r->down_checks = renumber_checks(r->down_checks, old, fresh);
         r->excused_checks = renumber_checks(r->excused_checks, old, fresh);
+        r->unready_checks = renumber_checks(r->unready_checks, old, fresh);
         r->passed_on_node = renumber_checks(r->passed_on_node, old, fresh);
         if (tolerated) /* Otherwise core_checks_update_tolerated() ends the obstacle. */
                 r->tolerated_checks = tolerated;

@@ -7,6 +7,7 @@
 #include "cluster/placement/placement.h"
 #include "config/resource/replicas.h"
 #include "config/resource_type.h"
+#include "daemon/core/group/health.h"
 #include "daemon/core/group/maintenance.h"
 #include "resource/types/database/database.h"
 
@@ -258,6 +259,33 @@ static bool has_been_down_for_long(struct core *core, int group, instant now)
         return span_between(r->down_since, now).us >= TRANSITION_TIME_MAX.us;
 }
 
+/* A start or restart is not over for clients until the checks have passed, although their failures cause no remedy yet. */
+static void raise_unready_group_problem(struct core *core, int group, const struct problem_sink *to)
+{
+        const struct config_group *g = &core->config->group[group];
+        struct group_runtime *r = &core->started[group];
+        struct state_reason reason = {0};
+        bool is_awaited = r->unready_checks;
+
+        for (size_t i = 0; i < g->check_count; i++)
+                is_awaited |= !g->check[i].everywhere && !g->check[i].report_only &&
+                              core_check_in_startup_grace(core, group, (int)i);
+        if (!is_awaited || !cluster_holds_group(core->cluster, g->id)) {
+                r->down_seen_at = INSTANT_LONG_AGO;
+                return;
+        }
+        bool is_long = has_been_down_for_long(core, group, to->now);
+        if (!(r->unready_checks & ~r->down_checks))
+                return; /* Nothing has failed yet, or the check has its own problem. */
+        text_copy(reason.text, sizeof(reason.text), r->unready_text);
+        struct problem_sink about = *to;
+        about.node = core->config->node[core->self].name;
+        struct problem *p = raise_group_state_problem(core, group, GROUP_STARTING, &reason, &about);
+        p->confirmed = is_long;
+        if (g->everywhere && core_health_has_healthy_peer(core, group))
+                p->severity = SEVERITY_REDUNDANCY_LOST;
+}
+
 /* Raises the problems that follow from the group's cluster-wide state, such as failed, blocked or not
  * running. The caller must set `to->group` and leave `to->node` empty. */
 static void raise_enabled_group_problems(struct core *core, int group, const struct problem_sink *to)
@@ -298,7 +326,9 @@ static void raise_enabled_group_problems(struct core *core, int group, const str
         if (state == GROUP_STARTED && is_restarting_here(core, group))
                 raise_group_state_problem(core, group, GROUP_STARTING, &(struct state_reason){0}, to)
                         ->confirmed |= has_been_down_for_long(core, group, to->now);
-        else if (state == GROUP_STARTED || is_preparing)
+        else if (state == GROUP_STARTED)
+                raise_unready_group_problem(core, group, to);
+        else if (is_preparing)
                 core->started[group].down_seen_at = INSTANT_LONG_AGO;
 }
 

@@ -38,8 +38,7 @@ static inline struct service_resource *as_service_resource(struct resource *r)
 #define SIGKILL_EXIT_TIMEOUT span_s(5)
 /* The delay before a request is repeated while systemd is not on the bus. systemd is typically unreachable
  * for a third of a second when it reexecutes itself. */
-#define REQUEST_RETRY_DELAY        span_ms(250)
-#define REQUIRED_STABLE_UPTIME_MAX span_s(10)
+#define REQUEST_RETRY_DELAY span_ms(250)
 /* How long to wait before reporting a failure when the unit was stopped outside haven. One command
  * might stop the unit and havend together, which is not a failure. The delay gives havend time to begin stopping
  * the group. */
@@ -131,7 +130,7 @@ static void service_resource_report_problems(struct resource *r, const struct pr
 static bool is_unit_up(const struct systemd_unit_state *state)
 {
         return !strcmp(state->active, "active") || !strcmp(state->active, "reloading") ||
-               !strcmp(state->active, "refreshing");
+               !strcmp(state->active, "refreshing") || state->between_runs;
 }
 
 /* Returns true if the systemd unit is down, and has no queued job that could change that. */
@@ -246,10 +245,10 @@ static void reset_operation_state(struct service_resource *s)
         loop_timer_cancel(s->retry_timer);
         unit_processes_cancel(&s->processes);
         s->command_sent = s->stopped_externally = s->external_job_seen = false;
-        s->crashed = s->r.keeps_crashing = false;
+        s->awaits_next_run = false;
         s->r.external_restart_end = INSTANT_LONG_AGO;
         s->stop_error[0] = '\0';
-        s->unstable_since = INSTANT_LONG_AGO;
+        service_mark_stable(s);
 }
 
 static void service_resource_start(struct resource *r)
@@ -443,28 +442,6 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
                                                  : "something outside of haven has started the unit again");
 }
 
-/* Returns how long a restarted systemd unit must stay up to count as recovered. A unit that keeps crashing is
- * briefly active after each restart. */
-static span required_stable_uptime(const struct resource *r)
-{
-        return span_min(REQUIRED_STABLE_UPTIME_MAX, span_us(r->config.start_timeout.us / 4));
-}
-
-/* Records a restart or reload of the started unit that is not the result of a crash. A restart can be so short
- * that only on_job_finished() sees it. */
-static void track_external_restart(struct service_resource *s, const struct systemd_unit_state *state)
-{
-        instant *end = &s->r.external_restart_end;
-
-        s->crashed |= text_starts_with(state->sub, "auto-restart");
-        if (s->crashed)
-                *end = INSTANT_LONG_AGO;
-        else if (state->job[0] || !strcmp(state->active, "reloading"))
-                *end = INSTANT_NEVER;
-        else if (end->us == INSTANT_NEVER.us)
-                *end = instant_now();
-}
-
 /* Postpones the failure of a unit that was stopped outside haven, for as long as a package might start it. */
 static void wait_for_package(struct service_resource *s, instant now)
 {
@@ -513,27 +490,27 @@ static void handle_unit_state_while_started(struct service_resource *s,
                 return;
         }
         s->external_job_seen = s->external_job_seen && !s->up;
+        if (s->up && s->awaits_next_run) {
+                s->awaits_next_run = state->between_runs;
+                service_mark_stable(s);
+                return;
+        }
         if (s->up && (was_stable || was_up))
                 return;
         if (s->up) {
-                resource_set_timeout(r, required_stable_uptime(r));
+                resource_set_timeout(r, service_required_stable_uptime(r));
                 return;
         }
         s->frozen_externally = frozen_externally;
-        if (frozen_externally)
+        if (frozen_externally || r->crashes > 0)
                 loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
         text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.service.unit, state->active,
                     frozen_externally ? "frozen outside of haven" : state->sub);
         if (was_stable || was_stopped)
                 s->unstable_since = now;
-        r->keeps_crashing |=
-                s->crashed && instant_reached(now, instant_add(s->unstable_since, required_stable_uptime(r)));
-        if (!was_stable && !was_stopped && !was_up)
-                return;
-        span left = span_between(now, instant_add(s->unstable_since, r->config.start_timeout));
-        if (r->external_restart_end.us == INSTANT_NEVER.us)
-                left = span_add(left, r->config.stop_timeout);
-        resource_set_timeout(r, span_max(left, span_us(1)));
+        r->keeps_crashing |= service_keeps_crashing(s);
+        if (was_stable || was_stopped || was_up)
+                service_await_recovery(s);
 }
 
 /* Detects that the systemd unit was started or stopped outside haven while the resource is stopped. */
@@ -587,7 +564,7 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
                 return;
         }
         if (r->state == RESOURCE_STARTED)
-                track_external_restart(s, state);
+                service_track_external_restart(s, state);
         s->active_since = state->active_since;
         switch (r->state) {
         case RESOURCE_STARTING: handle_unit_state_while_starting(s, state); break;
@@ -604,6 +581,10 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
                         acquire_shutdown_lock(s);
                         resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
                         unit_processes_check_daemon(s);
+                } else if (!r->on_standby && !is_unit_down(state) &&
+                           !text_starts_with(state->sub, "auto-restart")) {
+                        /* A worker can be beginning or ending a batch, so await the next state. */
+                        loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
                 } else {
                         resource_report(r,
                                         is_unit_down(state) && !s->processes.exist ? RESOURCE_EV_FOUND_STOPPED
@@ -722,7 +703,8 @@ static void on_job_finished(void *user, const char *job, bool own, const char *r
                 s->external_job_seen = true;
         else if (r->state == RESOURCE_STOPPING && s->command_sent && s->last_command == SYSTEMD_STOP)
                 systemd_unit_hasten_stop(s->unit); /* The job might have stopped the last dependent unit. */
-        if (own && !ours && r->state == RESOURCE_STARTED && !s->crashed && !s->frozen)
+        if (own && !ours && r->state == RESOURCE_STARTED && r->crashes == 0 && !s->awaits_next_run &&
+            !s->frozen)
                 r->external_restart_end = instant_now();
 }
 
@@ -742,6 +724,7 @@ static const struct systemd_unit_callbacks unit_callbacks = {
         .on_load_failed = service_resource_on_load_failed,
         .on_state = on_unit_state,
         .on_command_accepted = on_command_accepted,
+        .on_auto_restart = service_on_auto_restart,
         .on_changed = on_unit_changed,
         .on_job_finished = on_job_finished,
         .on_reconnected = on_reconnected,
@@ -786,9 +769,7 @@ static bool on_unstable_period_end(struct service_resource *s)
 
         if (s->up) {
                 duration_format(span_between(s->unstable_since, instant_now()), time);
-                s->unstable_since = INSTANT_LONG_AGO;
-                s->crashed = r->keeps_crashing = false;
-                r->text[0] = '\0';
+                service_mark_stable(s);
                 resource_report(
                         r, RESOURCE_EV_INFO,
                         "%s was %s %s ago outside of haven, for example by systemd or an administrator",
@@ -873,6 +854,7 @@ const struct resource_ops resource_ops_service = {
         .freeze_blocker = service_resource_freeze_blocker,
         .probe = service_resource_probe,
         .get_processes = service_resource_get_processes,
+        .status_name = service_resource_status_name,
         .on_timeout = service_resource_on_timeout,
         .report_problems = service_resource_report_problems,
 };

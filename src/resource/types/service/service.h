@@ -31,8 +31,8 @@ struct service_resource {
         int shutdown_lock_fd;
         /* A systemd job for this unit that haven did not request has finished since the unit was last up. */
         bool external_job_seen;
-        bool crashed; /* systemd has restarted the unit by itself (Restart=) since the unit was last stable. */
-        bool running; /* At the last query, the unit was a service with a running process. */
+        bool awaits_next_run; /* The program has exited successfully, and systemd is about to run it again. */
+        bool running;         /* At the last query, the unit was a service with a running process. */
         /* At the last query, the unit had died while it was frozen, and systemd refused every job for it. */
         bool stuck;
         uint64_t active_since; /* From the last query before haven froze the unit. */
@@ -46,3 +46,20 @@ struct service_resource {
         struct unit_processes processes;
         struct prerequisites *prerequisites;
 };
+
+/* ---- restarts.c ---- */
+
+/* Returns how long a restarted unit must stay up to count as recovered. A unit that keeps crashing is briefly
+ * active after each restart. */
+span service_required_stable_uptime(const struct resource *r);
+/* Returns whether a unit that is down now has been crashing for that long. */
+bool service_keeps_crashing(const struct service_resource *s);
+/* Sets the timeout by which an unstable unit must be up again. */
+void service_await_recovery(struct service_resource *s);
+void service_mark_stable(struct service_resource *s);
+/* Records an administrator's restart or reload of the started unit. A restart can be so short that only the end of
+ * its job is seen. */
+void service_track_external_restart(struct service_resource *s, const struct systemd_unit_state *state);
+/* These implement systemd_unit_callbacks.on_auto_restart and resource_ops.status_name. */
+void service_on_auto_restart(void *user, bool has_succeeded);
+const char *service_resource_status_name(const struct resource *r);

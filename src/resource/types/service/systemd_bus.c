@@ -64,6 +64,8 @@ struct systemd_unit {
         sd_bus_slot *freezer_query, *timestamp_query, *result_query, *cgroup_query, *state_query;
         struct systemd_unit_state state;
         bool query_again; /* Another query was requested while one was in progress. */
+        bool has_succeeded,
+                awaits_restart; /* From the latest Result, and from the last signal with a SubState. */
         sd_bus_slot *load_query, *dependents_query;
         sd_bus_slot *call;
         enum systemd_command command; /* The command whose reply is awaited through the slot `call`. */
@@ -163,10 +165,44 @@ static int on_job_removed(sd_bus_message *m, void *user, sd_bus_error *ret_error
         return 0;
 }
 
+/* Returns the new value of a string property in a PropertiesChanged signal, or NULL. */
+static const char *find_changed_property(const struct libsystemd *lib, sd_bus_message *m, const char *wanted)
+{
+        const char *name, *value;
+
+        if (lib->sd_bus_message_enter_container(m, 'a', "{sv}") <= 0)
+                return NULL;
+        while (lib->sd_bus_message_enter_container(m, 'e', "sv") > 0 &&
+               lib->sd_bus_message_read(m, "s", &name) > 0) {
+                if (strcmp(name, wanted) == 0)
+                        return lib->sd_bus_message_read(m, "v", "s", &value) > 0 ? value : NULL;
+                if (lib->sd_bus_message_skip(m, "v") < 0 || lib->sd_bus_message_exit_container(m) < 0)
+                        break;
+        }
+        return NULL;
+}
+
+/* systemd signals every state of a service: first with the Result, and then with the SubState. */
+static void detect_auto_restart(struct systemd_unit *u, sd_bus_message *m)
+{
+        const char *interface = "";
+
+        u->b->lib.sd_bus_message_read(m, "s", &interface);
+        bool is_service = strcmp(interface, SERVICE_INTERFACE) == 0, was_waiting = u->awaits_restart;
+        const char *value = find_changed_property(&u->b->lib, m, is_service ? "Result" : "SubState");
+        if (value && is_service)
+                u->has_succeeded = strcmp(value, "success") == 0;
+        else if (value)
+                u->awaits_restart = text_starts_with(value, "auto-restart");
+        if (u->awaits_restart && !was_waiting)
+                u->events->on_auto_restart(u->user, u->has_succeeded);
+}
+
 static int on_properties_changed(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct systemd_unit *u = user;
 
+        detect_auto_restart(u, m);
         u->events->on_changed(u->user);
         return 0;
 }
@@ -473,8 +509,11 @@ static int on_result_reply(sd_bus_message *m, void *user, sd_bus_error *ret_erro
         struct systemd_unit *u = user;
         const char *result;
 
-        if (!u->b->lib.sd_bus_message_get_error(m) && u->b->lib.sd_bus_message_read(m, "v", "s", &result) > 0)
+        if (!u->b->lib.sd_bus_message_get_error(m) &&
+            u->b->lib.sd_bus_message_read(m, "v", "s", &result) > 0) {
                 u->state.timed_out = strcmp(result, "timeout") == 0;
+                u->has_succeeded = strcmp(result, "success") == 0;
+        }
         return 0;
 }
 
@@ -528,6 +567,7 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
         }
         if (u->query_again)
                 systemd_unit_query_state(u);
+        state.between_runs = u->has_succeeded && text_starts_with(state.sub, "auto-restart");
         u->events->on_state(u->user, &state);
         return 0;
 }

@@ -33,7 +33,8 @@ struct systemd_unit_state {
         const char *sub;    /* SubState: running, auto-restart, ... */
         const char *job;    /* The type of the queued job (start, stop, restart, ...), or "". */
         bool frozen;        /* FreezerState says that the unit is frozen or being frozen. */
-        bool timed_out; /* The Result of a service says that systemd has ended a start or stop by force. */
+        bool timed_out;    /* The Result of a service says that systemd has ended a start or stop by force. */
+        bool between_runs; /* The service has exited successfully, and is waiting for its RestartSec=. */
         /* ActiveEnterTimestampMonotonic, which changes whenever the unit is restarted. */
         uint64_t active_since;
         char control_group[512]; /* As in /proc/PID/cgroup; "" unless the unit is a service with a cgroup. */
@@ -52,6 +53,8 @@ struct systemd_unit_callbacks {
         void (*on_command_accepted)(void *user, enum systemd_command order, const char *job);
         /* A property of the unit has changed. Call systemd_unit_query_state() to get the new state. */
         void (*on_changed)(void *user);
+        /* The service has ended, and systemd will restart it (Restart=). That state can be too short for a query. */
+        void (*on_auto_restart)(void *user, bool has_succeeded);
         /* A job has finished. `result` is "done", "failed", "canceled", "timeout", "dependency", "skipped" or
          * similar. `own` is true if the job was for this unit, regardless of who requested it. */
         void (*on_job_finished)(void *user, const char *job, bool own, const char *result);
