@@ -63,6 +63,8 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 :  The dashboard and the HTTP endpoints
 |  haven-admin, haven-join
 :  Carry out *haven apply*, *rotate-key* and *report*; accept a server for *haven invite*
+|  haven-sentinel
+:  Under systemd, suspends the groups' programs if all of havend hangs, and later ends them; see _disturbances.md_
 |  haven-follow
 :  Keeps the servers that a script or an agent starts through *su* in the cgroup of their resource
 |  haven-detached

@@ -18,6 +18,10 @@
 #define STATUS_FILE_MAGIC      0x31656c6f72766168ULL /* "havrole1" */
 #define STATUS_FILE_GROUPS_MAX 64
 #define STATUS_FILE_PATH_SIZE  512
+/* Readers of the status file regard haven-core as running until this long after its planned wakeup time. The
+ * margin must cover a restart: the supervisor waits one second for a delayed haven-core, and then starts a
+ * new one. */
+#define STATUS_FILE_KEEPALIVE_MARGIN_S 3
 
 struct status_file_group {
         char name[HAVEN_NAME_SIZE];

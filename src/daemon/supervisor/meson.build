@@ -12,3 +12,9 @@ commands += {'havend': {
 helpers += {'haven-detached': {
   'sources': files('fd_holder_main.c'),
 }}
+
+# Silences the groups' programs while all of havend hangs.
+helpers += {'haven-sentinel': {
+  'sources': files('sentinel_main.c'),
+  'dependencies': [base, child_blocking, declare_dependency(include_directories: lib_inc)],
+}}

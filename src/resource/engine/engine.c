@@ -6,8 +6,10 @@
 #include "base/text.h"
 #include "config/resource/ocf.h"
 #include "director/director.h"
+#include "resource/engine/exec/action.h"
 #include "resource/engine/group/group_internal.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/engine/sentinel.h"
 #include "resource/types/address/bgp_daemon.h"
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
@@ -122,6 +124,7 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
                 return -ENOMEM;
         e->context.setup = *setup;
         e->context.lease_end = INSTANT_NEVER;
+        sentinel_init(&e->context);
         nonlocal_bind_reset_after_crash(&e->context);
         e->creating_groups = true;
         e->deferred_report_timer = loop_timer_new(setup->loop, report_ineligible_resources, e);
@@ -151,6 +154,7 @@ void engine_free(struct engine *e)
         for (size_t i = 0; i < e->group_count; i++)
                 resource_group_free(e->group[i]);
         prerequisites_free(e->check_users);
+        action_free(e->context.sentinel.start);
         final_stop_free_all(&e->context);
         crm_tools_free(e->context.crm_tools);
         while (e->context.stopping_databases) {

@@ -1,7 +1,7 @@
 driver_table_source = files('driver_table.c')
 resource_lib = static_library(
   'resource', driver_table_source, resource_driver_sources, 'engine.c', 'nonlocal_bind.c', 'prerequisites.c', 'prerequisites_probe.c',
-  'resource.c', 'exec/action.c', 'exec/cgroup.c', 'exec/executable_check.c', 'exec/program.c',
+  'resource.c', 'sentinel.c', 'exec/action.c', 'exec/cgroup.c', 'exec/executable_check.c', 'exec/program.c',
   'group/dispatch.c', 'group/freeze.c', 'group/group.c', 'group/live_migration.c', 'group/maintenance.c',
   'group/reload.c', 'group/resource_events.c', 'group/stray_resources.c',
   'group/hang.c', 'group/independent.c', 'group/pause.c', 'group/storage.c', 'hang/diagnosis.c', 'hang/sockets.c',

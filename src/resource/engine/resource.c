@@ -6,6 +6,8 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
+#include "resource/engine/exec/cgroup.h"
+#include "resource/engine/sentinel.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -206,6 +208,7 @@ void resource_free(struct resource *r)
 void resource_teardown(struct resource *r)
 {
         assert(r->report_depth == 0);
+        sentinel_remove_program(r);
         if (r->ops->teardown)
                 r->ops->teardown(r);
 }
@@ -260,6 +263,20 @@ void resource_set_seen_running(struct resource *r, bool seen)
         r->seen_running = seen;
 }
 
+/* A service adds itself, once systemd has named its cgroup. */
+static void update_sentinel(struct resource *r)
+{
+        char cgroup[CGROUP_PATH_SIZE];
+
+        if (r->state == RESOURCE_STOPPED) {
+                sentinel_remove_program(r);
+        } else if ((r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED) &&
+                   r->config.kind != RESOURCE_SERVICE) {
+                resource_cgroup_path(r->context->setup.cgroup_root, r->group, r->config.name, cgroup);
+                sentinel_add_program(r, cgroup);
+        }
+}
+
 static void enter_state(struct resource *r, enum resource_state state, span limit)
 {
         r->state = state;
@@ -268,6 +285,8 @@ static void enter_state(struct resource *r, enum resource_state state, span limi
         r->host_is_stopped &= state == RESOURCE_STOPPING;
         r->text[0] = '\0';
         resource_set_timeout(r, limit);
+        if (r->context->sentinel.program[0])
+                update_sentinel(r);
 }
 
 void resource_start(struct resource *r, struct engine_epoch epoch, bool probe)

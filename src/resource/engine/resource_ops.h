@@ -98,6 +98,11 @@ struct resource_context {
         struct bgp_daemon *bgp_daemons;
         /* The cloud API accounts (net/cloud/account.h); NULL unless a virtual IP uses a cloud provider. */
         struct cloud_account *cloud_accounts;
+        struct {
+                char program[512]; /* "" if havend is not a systemd unit. */
+                struct action *start;
+                bool runs;
+        } sentinel; /* See sentinel.h. */
 };
 
 /* `message` is `text` preceded by the type and the name of the resource. */

@@ -18,10 +18,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Readers of the status file regard haven-core as running until this long after its planned wakeup time. The
- * margin must cover a restart: the supervisor waits one second for a delayed haven-core, and then starts a
- * new one. */
-#define KEEPALIVE_MARGIN span_s(3)
 /* The lease expiry in the status file is up to this much earlier than the real one, so that programs can stop
  * before the supervisor would kill them. This has no effect in normal operation, because every heartbeat
  * renews the lease long before it expires. */
@@ -233,7 +229,7 @@ void core_status_file_keepalive(struct core *core, instant due)
 {
         if (core->status_file)
                 atomic_store(&core->status_file->mapping->awake_until_us,
-                             instant_add(due, KEEPALIVE_MARGIN).us);
+                             instant_add(due, span_s(STATUS_FILE_KEEPALIVE_MARGIN_S)).us);
 }
 
 void core_status_file_close(struct core *core, bool nothing_held)

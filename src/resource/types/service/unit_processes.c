@@ -7,6 +7,7 @@
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/engine/exec/action.h"
+#include "resource/engine/sentinel.h"
 #include "resource/types/service/service.h"
 
 #include <signal.h>
@@ -61,6 +62,8 @@ void unit_processes_update(struct service_resource *s, const struct systemd_unit
         if (p->exist)
                 p->waiter =
                         resource_cgroup_waiter_new(s->r.context->setup.loop, p->cgroup, on_cgroup_empty, s);
+        if (p->exist && s->r.state != RESOURCE_STOPPED)
+                sentinel_add_program(&s->r, p->cgroup);
         if (p->active_since != state->active_since)
                 p->seen_at = INSTANT_LONG_AGO;
         p->active_since = state->active_since;

@@ -1,0 +1,159 @@
+/* haven-sentinel silences the groups' programs if both the supervisor and haven-core hang. The lease filter then blocks
+ * the virtual IPs, but a DHCP server or a queue worker needs none.
+ *
+ *     haven-sentinel RUN_DIR SUPERVISOR_PID
+ *
+ * The program runs in a unit of its own until the supervisor exits. It does what haven-core would have done: it
+ * suspends the programs when the lease has expired, and ends them after their `freeze-timeout`. If haven-core wakes
+ * before that, the programs continue, and haven-core decides. Signals are used because the freezer belongs to
+ * haven-core.
+ *
+ * Time is counted in ticks of this process, so a pause of the whole machine counts for nothing. systemd's watchdog
+ * could not tell such a pause from a hang. */
+#include "api/library/status_file.h"
+#include "base/child/run.h"
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/parse.h"
+#include "base/system/cgroup_tree.h"
+#include "base/text.h"
+#include "resource/engine/sentinel.h"
+
+#include <poll.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/signalfd.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#define TICK_MS           100
+#define TICKS_PER_SECOND  10
+#define SLEEP_MAX_MS      2000
+#define SUSPENSION_TICKS  3
+#define END_DELAY_MIN_S   5 /* haven-core stops a group in order, and so gets a chance even without freezing. */
+#define SYSTEMCTL_TIMEOUT span_s(5)
+
+struct program {
+        const char *file;
+        int timeout_s;
+        char unit[256], cgroup[1024];
+};
+
+struct sentinel {
+        char prefix[32];
+        instant deadline;
+        long ticks; /* For how long havend has been hanging. */
+};
+
+static void for_each_program(const struct sentinel *s,
+                             void visit(const struct sentinel *, const struct program *))
+{
+        auto_closedir DIR *directory = opendir(".");
+        char line[1400];
+
+        for (const struct dirent *e; (e = directory_next(directory));) {
+                struct program p = {.file = e->d_name};
+                if (text_starts_with(p.file, s->prefix) && file_read_text(p.file, line, sizeof(line)) > 0 &&
+                    text_ends_with(line, "\n") &&
+                    sscanf(line, "%d %255s %1023[^\n]", &p.timeout_s, p.unit, p.cgroup) == 3)
+                        visit(s, &p);
+        }
+}
+
+static void resume_program(const struct sentinel *s, const struct program *p)
+{
+        cgroup_tree_signal(p->cgroup, SIGCONT);
+}
+
+static void forget_program(const struct sentinel *s, const struct program *p)
+{
+        unlink(p->file);
+}
+
+/* systemd would restart a unit that was merely killed. */
+static bool stop_unit(const char *unit)
+{
+        struct child_run run = {.argv = (char *[]){"/usr/bin/env", "systemctl", "stop", "--no-block", "--",
+                                                   (char *)unit, NULL},
+                                .limit = SYSTEMCTL_TIMEOUT};
+
+        return child_run(&run) == 0 && run.status == 0;
+}
+
+static void silence_program(const struct sentinel *s, const struct program *p)
+{
+        long seconds = s->ticks / TICKS_PER_SECOND;
+        bool is_unit = strcmp(p->unit, SENTINEL_NO_UNIT) != 0;
+
+        cgroup_tree_signal(p->cgroup, SIGSTOP);
+        if (seconds < END_DELAY_MIN_S || seconds < p->timeout_s || (is_unit && !stop_unit(p->unit)))
+                return;
+        cgroup_tree_signal(p->cgroup, is_unit ? SIGCONT : SIGKILL);
+        log_error("havend has been hanging for %ld s; ending %s", seconds, p->file + strlen(s->prefix));
+        forget_program(s, p);
+}
+
+static void on_hang(struct sentinel *s)
+{
+        if (++s->ticks % TICKS_PER_SECOND == SUSPENSION_TICKS)
+                for_each_program(s, silence_program);
+        if (s->ticks == SUSPENSION_TICKS)
+                log_error(
+                        "havend hangs, and its lease has expired; the groups' programs are suspended. To replace havend, run 'systemctl kill -s KILL havend'");
+}
+
+static void on_hang_over(struct sentinel *s)
+{
+        if (s->ticks >= SUSPENSION_TICKS) {
+                for_each_program(s, resume_program);
+                log_info("the groups' programs are no longer suspended");
+        }
+        s->ticks = 0;
+}
+
+/* Returns the time at which the lease has expired and haven-core is overdue. */
+static instant read_deadline(void)
+{
+        struct status_file file;
+
+        if (file_read_at(STATUS_FILE_NAME, &file, offsetof(struct status_file, cgroup_root), 0) != 0 ||
+            file.magic != STATUS_FILE_MAGIC)
+                return INSTANT_NEVER;
+        instant wakeup = instant_sub((instant){file.awake_until_us}, span_s(STATUS_FILE_KEEPALIVE_MARGIN_S));
+        return instant_max(wakeup, (instant){file.until_us});
+}
+
+int main(int argc, char **argv)
+{
+        struct sentinel s = {0};
+        sigset_t signals;
+        int sleep_ms = 0;
+
+        if (argc != 3 || chdir(argv[1]) == -1) {
+                fputs("usage: haven-sentinel RUN_DIR SUPERVISOR_PID\n", stderr);
+                return 2;
+        }
+        log_open("haven-sentinel", true, LOG_LEVEL_INFO);
+        pid_t supervisor = atoi(argv[2]);
+        text_format(s.prefix, sizeof(s.prefix), SENTINEL_FILE_PREFIX, supervisor);
+        sigemptyset(&signals);
+        sigaddset(&signals, SIGTERM);
+        sigprocmask(SIG_BLOCK, &signals, NULL);
+        struct pollfd ends[] = {{.fd = signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN},
+                                {.fd = (int)syscall(SYS_pidfd_open, supervisor, 0), .events = POLLIN}};
+        while (poll(ends, ARRAY_SIZE(ends), sleep_ms) <= 0 && kill(supervisor, 0) == 0) {
+                instant deadline = read_deadline();
+                span left = span_between(instant_now(), deadline);
+                /* A haven-core that is merely late keeps advancing the deadline. */
+                (left.us <= 0 && deadline.us == s.deadline.us ? on_hang : on_hang_over)(&s);
+                s.deadline = deadline;
+                sleep_ms = (int)span_to_ms(span_min(span_max(left, span_ms(TICK_MS)), span_ms(SLEEP_MAX_MS)));
+        }
+        on_hang_over(&s);
+        if (!ends[0].revents)
+                for_each_program(&s, forget_program);
+        return 0;
+}

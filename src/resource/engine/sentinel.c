@@ -1,0 +1,107 @@
+/* Starts haven-sentinel, and maintains its list of programs (sentinel.h). */
+#include "resource/engine/sentinel.h"
+
+#include "base/child/environment.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/path.h"
+#include "base/text.h"
+#include "config/resource/freeze.h"
+#include "resource/engine/exec/program.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define START_TIMEOUT span_s(60)
+
+/* An inner instance of a promotable resource runs on every node. */
+static bool is_watched(const struct resource *r)
+{
+        return resource_type_of(&r->config)->runs_user_program && !r->config.warm &&
+               (!config_as_ocf(&r->config)->promotable || r->ops == &resource_ops_promotable) &&
+               r->context->sentinel.program[0];
+}
+
+static const char *format_path(const struct resource *r, char path[static PATH_MAX])
+{
+        return resource_state_path(r, PATH_FORMAT(SENTINEL_FILE_PREFIX "%s", getppid(), r->ops->name), path);
+}
+
+static void on_started(void *user, const struct action_result *result)
+{
+        struct resource_context *context = user;
+
+        context->sentinel.start = NULL;
+        /* An earlier haven-core might have started the unit. */
+        context->sentinel.runs =
+                action_succeeded(result) ||
+                access(PATH_FORMAT("/run/systemd/transient/haven-sentinel-%d.service", getppid()), F_OK) == 0;
+        if (!context->sentinel.runs)
+                log_warning(
+                        "cannot start haven-sentinel, so the services would keep running if havend hung: systemd-run %s",
+                        result->text);
+}
+
+static void start_sentinel(struct resource_context *context)
+{
+        char pid[16], unit[48];
+        char *argv[] = {"/usr/bin/env",
+                        "systemd-run",
+                        "--quiet",
+                        "--collect",
+                        "--no-block",
+                        unit,
+                        "--description=Suspends the services of a hung havend",
+                        "--property=DefaultDependencies=no",
+                        "--property=Restart=on-failure",
+                        "--property=Nice=-15",
+                        context->sentinel.program,
+                        (char *)context->setup.run_dir,
+                        pid,
+                        NULL};
+        const struct action_request request = {.argv = argv,
+                                               .env = (char *[]){CHILD_PATH_VARIABLE, NULL},
+                                               .cgroup = "",
+                                               .timeout = START_TIMEOUT};
+
+        text_format(pid, sizeof(pid), "%d", getppid());
+        text_format(unit, sizeof(unit), "--unit=haven-sentinel-%s", pid);
+        int error = action_run(context->setup.loop, &request, on_started, context, &context->sentinel.start);
+        if (error)
+                on_started(context, &(struct action_result){.status = -1, .text = strerror(-error)});
+}
+
+void sentinel_init(struct resource_context *context)
+{
+        if (!getenv("INVOCATION_ID") || !strstr(context->setup.cgroup_root, ".service/haven.") ||
+            !program_find_helper(&context->setup, "haven-sentinel", context->sentinel.program))
+                context->sentinel.program[0] = '\0';
+}
+
+void sentinel_add_program(struct resource *r, const char *cgroup)
+{
+        const struct config_group *g = cgroup[0] && is_watched(r) ? resource_find_group(r) : NULL;
+        char path[PATH_MAX], line[CGROUP_PATH_SIZE + 256];
+
+        if (!g || g->everywhere)
+                return;
+        size_t n = text_format(line, sizeof(line), "%d %s %s\n",
+                               config_group_can_freeze(g) ? (int)(span_to_ms(g->freeze_timeout) / 1000) : 0,
+                               r->config.kind == RESOURCE_SERVICE ? r->config.service.unit : SENTINEL_NO_UNIT,
+                               cgroup);
+        int error = file_has_content(format_path(r, path), line, n) ? 0 : file_write_text(path, line, 0600);
+        if (error)
+                log_warning("%s %s would keep running if havend hung: cannot write %s: %s", r->ops->name,
+                            r->config.name, path, strerror(-error));
+        if (!r->context->sentinel.runs && !r->context->sentinel.start)
+                start_sentinel(r->context);
+}
+
+void sentinel_remove_program(const struct resource *r)
+{
+        char path[PATH_MAX];
+
+        if (is_watched(r))
+                unlink(format_path(r, path));
+}

@@ -1,0 +1,16 @@
+/* Tells haven-sentinel which programs must not outlast the lease if all of havend hangs
+ * (daemon/supervisor/sentinel_main.c). The functions do nothing unless havend is a systemd unit. */
+#pragma once
+
+struct resource;
+struct resource_context;
+
+/* Each program has a file in the run directory. Its name begins with this prefix, with the supervisor's process ID. */
+#define SENTINEL_FILE_PREFIX "sentinel-%d-"
+/* The file has one line: the seconds for which the program may stay suspended, its unit or "-", and its cgroup. */
+#define SENTINEL_NO_UNIT "-"
+
+void sentinel_init(struct resource_context *context);
+/* Records the cgroup directory of a program, and starts haven-sentinel if necessary. */
+void sentinel_add_program(struct resource *r, const char *cgroup);
+void sentinel_remove_program(const struct resource *r);
