@@ -54,6 +54,20 @@ is forwarded into a container, or with a *command* check. To inspect the program
 Even a hung program keeps its *stop-timeout* if you have raised that, or if the program follows a file system in the group. This does not
 apply with *warm = yes*. The event *program-killed* names each program that is killed, after a hang or in any other stop.
 
+## Unread requests
+
+The kernel completes connections for a hung server, which therefore passes a plain *tcp* check. With or without a check, haven examines the
+queues of the listening sockets of each *service* and *process* every 2s. While requests are waiting:
+
+- A program that has been suspended or deadlocked for 14s has failed, even during its start, and is stopped as a hung program. A program is
+  deadlocked if its threads wait only for each other.
+- If more requests arrive, and the program accepts, reads and answers nothing on that port for 22s, haven reports *service-unresponsive*.
+- Such a program has failed after 60s in which it had no connected client, did not wait for a disk, and used at most 2% of a processor. This
+  does not apply within *start-timeout* of a start or reload, or if the program has another port at which nobody is waiting.
+
+Only the first rule applies to Unix sockets, to UDP ports in ip_local_port_range, and to UDP sockets that were never read or that deliver
+timestamps. The others need Linux 5.6 for UDP. haven does not see the sockets in other network namespaces.
+
 ## Maintenance and restarts
 
 In these cases, a check is reported as down, but haven restarts and moves nothing. A group's check becomes a problem after 20s.

@@ -8,6 +8,7 @@
 #include "director/director.h"
 #include "resource/engine/exec/action.h"
 #include "resource/engine/group/group_internal.h"
+#include "resource/engine/hang/monitor.h"
 #include "resource/engine/prerequisites.h"
 #include "resource/engine/sentinel.h"
 #include "resource/types/address/bgp_daemon.h"
@@ -155,6 +156,7 @@ void engine_free(struct engine *e)
                 resource_group_free(e->group[i]);
         prerequisites_free(e->check_users);
         action_free(e->context.sentinel.start);
+        socket_monitor_free(e->context.socket_monitor);
         final_stop_free_all(&e->context);
         crm_tools_free(e->context.crm_tools);
         while (e->context.stopping_databases) {
@@ -633,6 +635,7 @@ enum engine_progress engine_get_progress(const struct engine *e, int group)
 
 void engine_report_problems(struct engine *e, const struct problem_sink *to)
 {
+        socket_monitor_report_problems(&e->context, to);
         prerequisites_check_users(&e->check_users, &e->context, to);
         for (size_t g = 0; g < e->group_count; g++) {
                 const struct config_group *group = &e->context.setup.config->group[g];

@@ -231,6 +231,8 @@ bool engine_on_check_failed(struct engine *e, int group, const char *text, bool 
 void engine_set_check_stalled(struct engine *e, int group, int check, const struct hang_target *target);
 /* Reports that the stalled check is down. That shortens the stop of the hung program, if one has been found. */
 void engine_on_hang(struct engine *e, int group, int check);
+/* Returns whether a program on this node answers a UDP port of a virtual IP from another address. */
+bool engine_has_misaddressed_replies(const struct engine *e, int group, uint16_t port);
 /* Returns whether an administrator's restart of a resource explains why a check has not passed since `passed_at`.
  * After the restart, the resource has its start timeout to become ready. */
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at);

@@ -281,6 +281,7 @@ static void enter_state(struct resource *r, enum resource_state state, span limi
 {
         r->state = state;
         r->freeze_state = RESOURCE_THAWED;
+        r->sockets = (struct resource_sockets){.run = ++r->context->last_run, .since = instant_now()};
         r->stray = r->probe_failed = false;
         r->host_is_stopped &= state == RESOURCE_STOPPING;
         r->text[0] = '\0';

@@ -102,7 +102,9 @@ struct resource_context {
                 char program[512]; /* "" if havend is not a systemd unit. */
                 struct action *start;
                 bool runs;
-        } sentinel; /* See sentinel.h. */
+        } sentinel;                            /* See sentinel.h. */
+        struct socket_monitor *socket_monitor; /* NULL until a program runs (hang/monitor.h). */
+        uint64_t last_run;
 };
 
 /* `message` is `text` preceded by the type and the name of the resource. */
@@ -243,8 +245,18 @@ struct resource {
         bool seen_running; /* The cached value of resource_was_seen_running(). */
         /* When the last restart or reload by an administrator ended; INSTANT_NEVER during one, 0 if there was none. */
         instant external_restart_end;
-        /* A bit for each check of the group that is down because this program is hung. */
+        /* A bit for each check of the group that is down because this program is hung, and bit CHECKS_MAX for its queue. */
         unsigned hung_checks;
+        /* What hang/monitor.c has seen since the last change of `state`. */
+        struct resource_sockets {
+                uint64_t run; /* Unique to that change. */
+                instant since;
+                bool has_listened;
+                char stall[128]; /* Describes a queue that does not drain, or is "". */
+                /* A UDP port whose replies to a virtual IP have another source, or 0. */
+                uint16_t misaddressed_port;
+                struct ip asked, replied_from;
+        } sockets;
         enum resource_pause pause; /* See resource_begin_pause(). */
         struct resource_retry retry;
         struct loop_timer *timer;

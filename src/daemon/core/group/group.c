@@ -374,6 +374,10 @@ static const char *find_excuse(const struct core *core, int group, const struct 
 
         if (result->condition == CONDITION_MAINTENANCE && !core->started[group].verification.is_trial)
                 return "haven waits up to 10 min for the maintenance to end";
+        struct ip target = core_check_target(check);
+        if (is_address_configured(core->config, &target) &&
+            engine_has_misaddressed_replies(core->engine, group, check->port))
+                return "a restart cannot help, because the server replies from another address";
         for (uint64_t left = 1ULL << group | g->with | g->with_everywhere | g->after; left; left &= left - 1)
                 if (engine_restart_explains_failure(core->engine, __builtin_ctzll(left), passed_at))
                         return "haven waits, because a service was restarted outside of haven";

@@ -433,7 +433,9 @@ static void raise_failed_check_problems(const struct core *core, int group, cons
                 if (is_excused && span_between(result.since, to->now).us < ROUTINE_OUTAGE_MAX.us)
                         p->confirmed = false;
                 const char *remedy =
-                        is_excused
+                        is_excused && engine_has_misaddressed_replies(core->engine, group, g->check[i].port)
+                                ? problem_udp_reply_source.remedy
+                        : is_excused
                                 ? "wait for the maintenance or the restart of the service to end; haven acts if it takes too long"
                                 : remedy_for_failed_check(result.reason);
                 if (remedy)

@@ -265,6 +265,8 @@ void nonlocal_bind_reset_after_crash(const struct resource_context *context);
 
 /* Defined in hang.c. Must be called before the group's resources or checks change. */
 void group_forget_stalls(struct resource_group *g);
+/* Fails a program whose queue does not drain, if haven may restart it. Only a certain hang shortens its stop. */
+void group_on_hung_program(struct resource_group *g, struct resource *r, bool is_certain);
 
 /* Defined in storage.c. */
 /* Returns true if `r` keeps running while the resources before it restart. Removing an address would not help,

@@ -87,3 +87,13 @@ void engine_on_hang(struct engine *e, int group, int check)
                         list[i]->hung_checks |= 1U << check;
         g->stall[check].hung = 0;
 }
+
+void group_on_hung_program(struct resource_group *g, struct resource *r, bool is_certain)
+{
+        if (g->ignores_failures || group_is_migrating(g) ||
+            group_maintenance_defers_recovery(g, resource_list_find(g->resource, g->count, r)))
+                return;
+        if (is_certain && !needs_whole_stop_timeout(g, r))
+                r->hung_checks |= 1U << CHECKS_MAX;
+        resource_report_phrase(r, RESOURCE_EV_FAILED, "is hung: %s", r->sockets.stall);
+}

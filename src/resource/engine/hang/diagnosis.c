@@ -53,20 +53,20 @@ static bool is_in_control_group(const char *memberships, const char *control_gro
         return false;
 }
 
-static int find_program(const struct hang_question *q, pid_t pid, pid_t parent)
+int program_processes_find(const struct program_processes *program, int count, pid_t pid, pid_t parent)
 {
         char memberships[4096];
 
         for (int depth = 0; parent > 1 && depth < ANCESTORS_MAX; depth++) {
-                for (int i = 0; i < q->count; i++)
-                        if (q->program[i].guard == parent)
+                for (int i = 0; i < count; i++)
+                        if (program[i].guard == parent)
                                 return i;
                 if (!proc_read_state(parent, &parent))
                         break;
         }
         if (file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), memberships, sizeof(memberships)) > 0)
-                for (int i = 0; i < q->count; i++)
-                        if (is_in_control_group(memberships, q->program[i].control_group))
+                for (int i = 0; i < count; i++)
+                        if (is_in_control_group(memberships, program[i].control_group))
                                 return i;
         return HANG_NOBODY;
 }
@@ -110,7 +110,9 @@ static void observe_processes(const struct hang_question *q, struct observation 
 
         for (pid_t pid, parent; (pid = proc_next_pid(proc));) {
                 char state = proc_read_state(pid, &parent);
-                int program = state && state != 'Z' ? find_program(q, pid, parent) : HANG_NOBODY;
+                int program = state && state != 'Z'
+                                      ? program_processes_find(q->program, q->count, pid, parent)
+                                      : HANG_NOBODY;
                 if (program == HANG_NOBODY)
                         continue;
                 *(state == 'T' || state == 't' ? &o->suspended : &o->running) |= UINT64_C(1) << program;

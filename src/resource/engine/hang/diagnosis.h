@@ -15,6 +15,9 @@ struct program_processes {
         char control_group[CONTROL_GROUP_SIZE]; /* As in /proc/PID/cgroup. */
 };
 
+/* Returns the index of the program to which a process belongs, or HANG_NOBODY. The function can block. */
+int program_processes_find(const struct program_processes *program, int count, pid_t pid, pid_t parent);
+
 struct hang_question {
         struct hang_target target;
         int count;

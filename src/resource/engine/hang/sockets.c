@@ -3,20 +3,12 @@
 
 #include "base/array.h"
 #include "base/text.h"
+#include "resource/engine/hang/diag.h"
 
-#include <libmnl/libmnl.h>
-#include <linux/inet_diag.h>
-#include <linux/sock_diag.h>
-#include <linux/tcp.h>
-#include <linux/unix_diag.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-/* <netinet/tcp.h> has these states, but an outdated struct tcp_info. */
-enum { STATE_ESTABLISHED = 1, STATE_SYN_SENT = 2, STATE_CLOSE = 7, STATE_LISTEN = 10 };
-
-#define REPLY_SIZE         32768
 #define UNANSWERED_MS      1000  /* A younger request proves nothing. */
 #define RECENT_MS          11000 /* The check's requests are younger. */
 #define SILENCE_MS         100   /* A request that follows a reply sooner can be a wait for the next job. */
@@ -49,43 +41,6 @@ struct scan {
         bool is_incomplete;
 };
 
-/* Returns the attribute `type` of a message if it has at least `size` bytes, or else NULL. */
-static const struct nlattr *find_attribute(const struct nlmsghdr *m, size_t header, uint16_t type,
-                                           size_t size)
-{
-        const struct nlattr *a;
-
-        mnl_attr_for_each(a, m, header)
-        {
-                if (mnl_attr_get_type(a) == type && mnl_attr_get_payload_len(a) >= size)
-                        return a;
-        }
-        return NULL;
-}
-
-static bool dump_sockets(const void *request, size_t size, mnl_cb_t on_socket, struct scan *s)
-{
-        struct mnl_socket *netlink = mnl_socket_open2(NETLINK_SOCK_DIAG, SOCK_CLOEXEC);
-        void *buffer = malloc(REPLY_SIZE);
-        int result = MNL_CB_ERROR;
-
-        if (netlink && buffer) {
-                struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
-                m->nlmsg_type = SOCK_DIAG_BY_FAMILY;
-                m->nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP;
-                memcpy(mnl_nlmsg_put_extra_header(m, size), request, size);
-                result = mnl_socket_sendto(netlink, m, m->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
-        }
-        while (result == MNL_CB_OK) {
-                ssize_t n = mnl_socket_recvfrom(netlink, buffer, REPLY_SIZE);
-                result = n <= 0 ? MNL_CB_ERROR : mnl_cb_run(buffer, (size_t)n, 0, 0, on_socket, s);
-        }
-        if (netlink)
-                mnl_socket_close(netlink);
-        free(buffer);
-        return result == MNL_CB_STOP;
-}
-
 static struct listener *add_listener(struct scan *s, const struct listener *l)
 {
         s->is_incomplete |= !ARRAY_RESERVE(s->listener, s->capacity, s->count + 1);
@@ -97,15 +52,6 @@ static struct listener *add_listener(struct scan *s, const struct listener *l)
 }
 
 /* ---- TCP and UDP ---- */
-
-static struct ip read_ip(uint8_t family, const uint32_t *words)
-{
-        bool is_mapped = family == AF_INET6 && !words[0] && !words[1] && words[2] == htonl(0xffff);
-        struct ip ip = {.family = is_mapped ? AF_INET : family};
-
-        memcpy(ip.bytes, is_mapped ? words + 3 : words, ip_size(&ip));
-        return ip;
-}
 
 /* Returns the listener that the kernel would choose for a local address, or NULL. */
 static struct listener *find_listener(const struct scan *s, const struct ip *ip, uint16_t port)
@@ -130,7 +76,7 @@ static int on_inet_listener(const struct nlmsghdr *m, void *user)
         const struct inet_diag_msg *d = mnl_nlmsg_get_payload(m);
         struct scan *s = user;
         const struct listener fresh = {.protocol = s->protocol,
-                                       .ip = read_ip(d->idiag_family, d->id.idiag_src),
+                                       .ip = diag_read_ip(d->idiag_family, d->id.idiag_src),
                                        .port = ntohs(d->id.idiag_sport),
                                        .owner = s->owner_of(s->user, d->idiag_inode)};
         struct listener *l = find_listener(s, &fresh.ip, fresh.port);
@@ -146,26 +92,14 @@ static int on_inet_listener(const struct nlmsghdr *m, void *user)
         return MNL_CB_OK;
 }
 
-static bool read_tcp_info(const struct nlmsghdr *m, struct tcp_info *ret_info)
-{
-        const struct nlattr *a = find_attribute(m, sizeof(struct inet_diag_msg), INET_DIAG_INFO, 0);
-        size_t size = a ? mnl_attr_get_payload_len(a) : 0;
-
-        *ret_info = (struct tcp_info){0};
-        if (a)
-                memcpy(ret_info, mnl_attr_get_payload(a),
-                       size < sizeof(*ret_info) ? size : sizeof(*ret_info));
-        return a;
-}
-
 static int on_server_end(const struct nlmsghdr *m, void *user)
 {
         const struct inet_diag_msg *d = mnl_nlmsg_get_payload(m);
-        struct ip own = read_ip(d->idiag_family, d->id.idiag_src);
+        struct ip own = diag_read_ip(d->idiag_family, d->id.idiag_src);
         struct listener *l = find_listener(user, &own, ntohs(d->id.idiag_sport));
         struct tcp_info t;
 
-        if (!l || !read_tcp_info(m, &t))
+        if (!l || !diag_read_tcp_info(m, &t))
                 return MNL_CB_OK;
         /* A check with a `source` is not recognizable as a local client. */
         l->is_target |= ((struct scan *)user)->target->ip.family && is_target(user, &own, l->port);
@@ -194,8 +128,8 @@ static int on_client_end(const struct nlmsghdr *m, void *user)
 {
         const struct inet_diag_msg *d = mnl_nlmsg_get_payload(m);
         const struct scan *s = user;
-        struct ip own = read_ip(d->idiag_family, d->id.idiag_src);
-        struct ip peer = read_ip(d->idiag_family, d->id.idiag_dst);
+        struct ip own = diag_read_ip(d->idiag_family, d->id.idiag_src);
+        struct ip peer = diag_read_ip(d->idiag_family, d->id.idiag_dst);
         bool is_local = ip_equal(&own, &peer) || ip_is_loopback(&peer);
         struct listener *l = is_local ? find_listener(s, &peer, ntohs(d->id.idiag_dport)) : NULL;
         int client = s->owner_of(s->user, d->idiag_inode);
@@ -205,7 +139,7 @@ static int on_client_end(const struct nlmsghdr *m, void *user)
         if (l && is_target(s, &peer, l->port) && (l->protocol == IPPROTO_TCP || l->has_unread))
                 l->is_target = true;
         if (client != HANG_NOBODY && !(l && l->owner == client) &&
-            !find_listener(s, &own, ntohs(d->id.idiag_sport)) && read_tcp_info(m, &t))
+            !find_listener(s, &own, ntohs(d->id.idiag_sport)) && diag_read_tcp_info(m, &t))
                 add_request(s->graph, client, l, &t);
         return MNL_CB_OK;
 }
@@ -218,9 +152,9 @@ static bool dump_inet(struct scan *s, unsigned states, mnl_cb_t on_socket)
                                            .idiag_ext = 1 << (INET_DIAG_INFO - 1),
                                            .idiag_states = states};
 
-        (void)dump_sockets(&request, sizeof(request), on_socket, s);
+        (void)diag_dump_sockets(&request, sizeof(request), on_socket, s);
         request.sdiag_family = AF_INET;
-        return dump_sockets(&request, sizeof(request), on_socket, s);
+        return diag_dump_sockets(&request, sizeof(request), on_socket, s);
 }
 
 static bool read_inet(struct scan *s, int protocol)
@@ -236,7 +170,7 @@ static bool read_inet(struct scan *s, int protocol)
 /* An abstract name begins with "@". Returns false if the socket has no name. */
 static bool read_path(const struct nlmsghdr *m, char path[static SOCKET_PATH_SIZE])
 {
-        const struct nlattr *a = find_attribute(m, sizeof(struct unix_diag_msg), UNIX_DIAG_NAME, 1);
+        const struct nlattr *a = diag_find_attribute(m, sizeof(struct unix_diag_msg), UNIX_DIAG_NAME, 1);
         const char *name = a ? mnl_attr_get_payload(a) : NULL;
 
         if (name)
@@ -248,8 +182,8 @@ static bool read_path(const struct nlmsghdr *m, char path[static SOCKET_PATH_SIZ
 /* The check and the server can use different paths, such as /var/run and /run. */
 static bool is_target_file(const struct scan *s, const struct nlmsghdr *m)
 {
-        const struct nlattr *a =
-                find_attribute(m, sizeof(struct unix_diag_msg), UNIX_DIAG_VFS, sizeof(struct unix_diag_vfs));
+        const struct nlattr *a = diag_find_attribute(m, sizeof(struct unix_diag_msg), UNIX_DIAG_VFS,
+                                                     sizeof(struct unix_diag_vfs));
         const struct unix_diag_vfs *file = a ? mnl_attr_get_payload(a) : NULL;
 
         return file && file->udiag_vfs_ino == (uint32_t)s->target_file.st_ino &&
@@ -271,7 +205,7 @@ static void add_unix_client(const struct scan *s, struct listener *l, uint32_t i
 static int on_unix_listener(const struct nlmsghdr *m, void *user)
 {
         const struct unix_diag_msg *d = mnl_nlmsg_get_payload(m);
-        const struct nlattr *queue = find_attribute(m, sizeof(*d), UNIX_DIAG_ICONS, 0);
+        const struct nlattr *queue = diag_find_attribute(m, sizeof(*d), UNIX_DIAG_ICONS, 0);
         struct scan *s = user;
         struct listener *l = add_listener(s, &(struct listener){.owner = s->owner_of(s->user, d->udiag_ino)});
 
@@ -287,8 +221,8 @@ static int on_unix_listener(const struct nlmsghdr *m, void *user)
 static int on_unix_connection(const struct nlmsghdr *m, void *user)
 {
         const struct unix_diag_msg *d = mnl_nlmsg_get_payload(m);
-        const struct nlattr *peer = find_attribute(m, sizeof(*d), UNIX_DIAG_PEER, sizeof(uint32_t));
-        const struct nlattr *unread = find_attribute(m, sizeof(*d), UNIX_DIAG_RQLEN, sizeof(uint32_t));
+        const struct nlattr *peer = diag_find_attribute(m, sizeof(*d), UNIX_DIAG_PEER, sizeof(uint32_t));
+        const struct nlattr *unread = diag_find_attribute(m, sizeof(*d), UNIX_DIAG_RQLEN, sizeof(uint32_t));
         const struct scan *s = user;
         char path[SOCKET_PATH_SIZE];
 
@@ -310,10 +244,10 @@ static bool read_unix(struct scan *s)
 
         if (stat(s->target->path, &s->target_file) == -1)
                 s->target_file = (struct stat){0};
-        if (!dump_sockets(&request, sizeof(request), on_unix_listener, s))
+        if (!diag_dump_sockets(&request, sizeof(request), on_unix_listener, s))
                 return false;
         request.udiag_states = 1 << STATE_ESTABLISHED;
-        return dump_sockets(&request, sizeof(request), on_unix_connection, s);
+        return diag_dump_sockets(&request, sizeof(request), on_unix_connection, s);
 }
 
 /* ---- The graph ---- */

@@ -69,7 +69,8 @@ void unit_processes_update(struct service_resource *s, const struct systemd_unit
         p->active_since = state->active_since;
         if (is_settled && p->exist && p->seen_at.us == 0)
                 p->seen_at = instant_now();
-        if (!is_settled || p->exist || p->seen_at.us == 0) {
+        /* While the unit is "running", systemd watches its main process, which might have left the cgroup. */
+        if (!is_settled || strcmp(state->sub, "exited") != 0 || p->exist || p->seen_at.us == 0) {
                 p->gone_at = INSTANT_LONG_AGO;
                 cancel_status_action(p);
         } else if (p->gone_at.us == 0) {
@@ -125,6 +126,8 @@ void unit_processes_check_daemon(struct service_resource *s)
                 loop_timer_set(s->retry_timer, CONFIRMATION_DELAY);
         else if (missing.us < timeout.us && proc_is_package_manager_running())
                 loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+        else if (s->r.sockets.has_listened)
+                conclude(s, true);
         else if (c->init_script[0] && !has_outlived_start)
                 ask_init_script(s);
         else

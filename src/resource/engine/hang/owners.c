@@ -1,0 +1,117 @@
+/* Reads from /proc which program has a socket, and what the program's threads are doing (survey.h). */
+#include "resource/engine/hang/survey.h"
+
+#include "base/cleanup.h"
+#include "base/directory.h"
+#include "base/file.h"
+#include "base/path.h"
+#include "base/system/proc.h"
+#include "resource/engine/hang/diagnosis.h"
+
+#include <linux/futex.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+static int compare_with_inode(const void *key, const void *element)
+{
+        uint32_t wanted = *(const uint32_t *)key, inode = ((const struct listening_socket *)element)->inode;
+
+        return (wanted > inode) - (wanted < inode);
+}
+
+struct listening_socket *survey_find_socket(const struct survey *s, uint32_t inode)
+{
+        return s->socket_count
+                       ? bsearch(&inode, s->socket, s->socket_count, sizeof(*s->socket), compare_with_inode)
+                       : NULL;
+}
+
+static void claim_sockets(struct survey *s, int program, pid_t pid, char state)
+{
+        auto_closedir DIR *descriptors = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        uint32_t inode;
+
+        for (const struct dirent *e; (e = directory_next(descriptors));) {
+                char link[32] = "";
+                if (readlinkat(dirfd(descriptors), e->d_name, link, sizeof(link) - 1) == -1 ||
+                    sscanf(link, "socket:[%u]", &inode) != 1)
+                        continue;
+                struct listening_socket *l = survey_find_socket(s, inode);
+                if (!l)
+                        continue;
+                l->owner = program;
+                l->pid = pid;
+                l->fd = atoi(e->d_name);
+                l->has_running_holder |= state != 'T';
+        }
+}
+
+static void examine_thread(struct program_activity *a, pid_t thread)
+{
+        unsigned long long operation = 0, timeout = 0;
+        char text[256];
+        long call = -1;
+        pid_t parent;
+        char state = proc_read_state(thread, &parent);
+
+        if (state != 'S' ||
+            file_read_head(PATH_FORMAT("/proc/%d/syscall", thread), text, sizeof(text)) <= 0 ||
+            sscanf(text, "%ld %*x %llx %*x %llx", &call, &operation, &timeout) != 3)
+                call = -1;
+        a->waits_for_disk |= state == 'D';
+        /* Only a thread of the same process can end the wait for a private futex. */
+        if (state == 'T' || (call == SYS_futex && operation & FUTEX_PRIVATE_FLAG && timeout == 0))
+                a->has_blocked = true;
+        else if (call != SYS_wait4 && call != SYS_waitid && call != SYS_rt_sigsuspend)
+                a->can_continue = true;
+}
+
+static void examine_activity(struct program_activity *a, pid_t pid)
+{
+        auto_closedir DIR *threads = opendir(PATH_FORMAT("/proc/%d/task", pid));
+        unsigned long long time[4]; /* User and system time, of the process and of its former children. */
+        char text[1024];
+        const char *end = file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) > 0
+                                  ? strrchr(text, ')')
+                                  : NULL;
+
+        if (end && sscanf(end, ") %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %llu %llu", &time[0],
+                          &time[1], &time[2], &time[3]) == 4)
+                a->cpu_ticks += time[0] + time[1] + time[2] + time[3];
+        for (pid_t thread; (thread = proc_next_pid(threads));)
+                examine_thread(a, thread);
+}
+
+void survey_examine_processes(struct survey *s)
+{
+        auto_closedir DIR *proc = opendir("/proc");
+
+        for (size_t i = 0; i < s->socket_count; i++) {
+                s->socket[i].is_resolved = proc != NULL;
+                s->socket[i].owner = HANG_NOBODY;
+                s->socket[i].has_running_holder = false;
+        }
+        for (pid_t pid, parent; (pid = proc_next_pid(proc));) {
+                char state = proc_read_state(pid, &parent);
+                int program = state && state != 'Z'
+                                      ? program_processes_find(s->program, s->program_count, pid, parent)
+                                      : HANG_NOBODY;
+                if (program == HANG_NOBODY)
+                        continue;
+                claim_sockets(s, program, pid, state);
+                if (s->activity[program].is_wanted)
+                        examine_activity(&s->activity[program], pid);
+        }
+}
+
+int survey_borrow_socket(const struct listening_socket *l)
+{
+        auto_close int process = (int)syscall(SYS_pidfd_open, l->pid, 0);
+        auto_close int fd = process == -1 ? -1 : (int)syscall(SYS_pidfd_getfd, process, l->fd, 0);
+        struct stat st;
+
+        return fd != -1 && fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && st.st_ino == l->inode ? take_fd(&fd)
+                                                                                                : -1;
+}
