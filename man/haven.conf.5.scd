@@ -256,7 +256,7 @@ recommended.
 
 An *address* _ADDRESS_*/*_PREFIX_ section in a group defines a virtual IP, which the active node adds to an interface and announces.
 Outgoing connections do not use it as their source if the node has its own address on that network; an IPv6 address is marked as deprecated
-for that purpose.
+for that purpose. See *source*.
 
 Without *keep-connections*, a switchover first terminates the TCP connections to the virtual IP, if the kernel has CONFIG_INET_DIAG_DESTROY,
 so that clients need not wait for a timeout.
@@ -309,6 +309,15 @@ address.
 
 *announce-repeat* = _NUMBER_
 	Number of copies of each periodic announcement. Requires *announce-interval*. Range: 1 to 20. Default: 1.
+
+*source* = *yes*|*no*
+	With *yes*, the virtual IP is the source of outgoing connections through its interface, for hosts that admit only that address. List the
+	address before the services. The setting applies to all programs on the active node, and such connections end when the group moves. One
+	address of each IP version can be the source on an interface. Default: no.
+
+	The node keeps its own address toward the nodes, an arbiter that is given by its address, and every host that has a host route. Add
+	such a route for a storage server. haven covers each other route of the interface with two routes of protocol 96. That requires a route
+	with one next hop, in a main table with at most 512 routes.
 
 *route* = _LIST_
 	Up to 16 routes that are added and removed with the virtual IP, and have it as their interface and source address. Write "NETWORK" or
@@ -426,9 +435,9 @@ If the package leaves the unit stopped, haven starts it. Starts by haven do not 
 A unit has stopped when its processes are gone. If some remain after systemd's stop, as with an init script or KillMode=process, haven sends
 them SIGTERM after 1s, and kills them after *stop-timeout*.
 
-An active unit has failed when its last process exits, if the unit has Type=forking. So has an init script or a unit with Type=oneshot whose
-processes had run for *start-timeout*. Earlier, they might be a part of the start, so an init script has failed only if its action _status_
-fails. These rules require cgroup version 2.
+An active unit has failed when its last process exits, if the unit has Type=forking or was listening on a port. So has an init script or a
+unit with Type=oneshot whose processes had run for *start-timeout*. Earlier, they might be a part of the start, so an init script has failed
+only if its action _status_ fails. These rules require cgroup version 2.
 
 haven reports a unit that someone starts on another node as a second owner.
 With *exclusive = data*, it also stops the unit there, except in maintenance mode,

@@ -46,6 +46,7 @@ struct config_address_resource {
         struct ip verify[TARGET_ADDRESSES_MAX];
         size_t verify_count;
         bool skip_probe;     /* probe = no: skip duplicate address detection. */
+        bool is_source;      /* Outgoing connections use the address. */
         char label[16];      /* IPv4 label after "eth0:", or empty. */
         struct ip broadcast; /* IPv4; family 0 derives it from the prefix. */
         /* Interval for announcing the address to other hosts again; 0 disables this. */

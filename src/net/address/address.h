@@ -118,6 +118,7 @@ struct address {
         uint32_t table;
         struct route_rule rule[ADDRESS_RULES_MAX];
         size_t rule_count;
+        struct address_outgoing outgoing;
         bool routed;     /* Some of the routes might be in the kernel. */
         int route_error; /* The error of the first route that could not be added, or 0. */
         char route_text[RULE_TEXT_SIZE + 16]; /* The route or rule to which `route_error` applies. */
@@ -380,6 +381,9 @@ void vip_restore_if_missing(struct address *a, instant now);
 void vip_routes_add(struct address *a, uint32_t valid_s);
 void vip_routes_remove(struct address *a);
 void vip_routes_report(struct address *a);
+/* Adds or removes the routes that make the address the source (outgoing.c). Returns 0, -EBUSY if another virtual IP is the
+ * source on the interface, -E2BIG if the main table is too large, or another negative errno. */
+int vip_outgoing_update(struct address *a, bool is_source);
 /* Returns the gateway of the address's own default route, or NULL. */
 const struct ip *vip_routes_default_gateway(const struct address *a);
 

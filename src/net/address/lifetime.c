@@ -25,7 +25,7 @@ bool vip_is_lease_expired(const struct address *a, instant now)
 
 static bool can_extend_lifetime(const struct address *a)
 {
-        return a->manager->gate_fully_attached && !a->table && !a->route_count;
+        return a->manager->gate_fully_attached && !a->table && !a->route_count && !a->outgoing.is_source;
 }
 
 static span lifetime_extension(const struct address *a)

@@ -24,6 +24,6 @@ vip_lib = static_library(
   'lease_gate/hook.c', 'lease_gate/manager.c', 'lease_gate/tcx.c', 'lease_gate/worker.c', 'neighbor/arp.c', 'neighbor/classify.c',
   'neighbor/endpoint.c', 'neighbor/listener.c', 'neighbor/ndp.c', 'neighbor/segment.c', 'neighbor/socket.c',
   'neighbor/unresolved.c', 'netlink/address_table.c', 'netlink/interfaces.c', 'netlink/monitor.c', 'netlink/netlink.c',
-  'orphans.c',
+  'orphans.c', 'outgoing.c',
   dependencies: [base, bpf, child, mnl, uv])
 vip = declare_dependency(link_with: vip_lib, dependencies: [base, bpf, child, mnl, uv], include_directories: inc)

@@ -5,6 +5,7 @@
  * - A route belongs to its preferred source. The kernel clears that of an IPv6 route with the address.
  * - A source rule (PROTOCOL_HAVEN) belongs to the address that it matches.
  * - Any other rule (PROTOCOL_HAVEN_SELECTOR) belongs to the source rule with the same table.
+ * - The host routes of outgoing.c belong to its other routes.
  *
  * If an entry is removed just as its address arrives, haven-core adds it again with the next lifetime update. */
 #include "net/address/orphans.h"
@@ -23,13 +24,15 @@
 struct entry {
         uint8_t protocol;
         struct ip owner;
-        uint32_t table; /* Only for a rule. */
+        uint32_t table;    /* Only for a rule. */
+        bool is_exemption; /* A host route of outgoing.c. */
         _Alignas(struct nlmsghdr) char message[NETLINK_REQUEST_SIZE];
 };
 
 struct entries {
         struct entry *item;
         size_t count;
+        uint8_t protocol;
 };
 
 /* struct rtmsg and struct fib_rule_hdr have the same size, and both begin with the family. */
@@ -40,6 +43,8 @@ static void parse_entry(const struct nlmsghdr *message, struct entry *e)
         const struct nlattr *a;
 
         e->protocol = is_rule ? 0 : head->rtm_protocol;
+        e->is_exemption = e->protocol == PROTOCOL_HAVEN_OUTGOING &&
+                          head->rtm_dst_len == (head->rtm_family == AF_INET ? 32 : 128);
         mnl_attr_for_each(a, message, sizeof(*head))
         {
                 uint16_t type = mnl_attr_get_type(a), size = mnl_attr_get_payload_len(a);
@@ -61,7 +66,7 @@ static int collect_entry(const struct nlmsghdr *message, void *user)
 
         parse_entry(message, &e);
         bool is_selector = message->nlmsg_type == RTM_NEWRULE && e.protocol == PROTOCOL_HAVEN_SELECTOR;
-        if ((e.protocol != PROTOCOL_HAVEN && !is_selector) || message->nlmsg_len > sizeof(e.message))
+        if ((e.protocol != list->protocol && !is_selector) || message->nlmsg_len > sizeof(e.message))
                 return MNL_CB_OK;
         struct entry *item = ARRAY_APPEND(list->item, list->count);
         if (!item)
@@ -79,20 +84,24 @@ static int list_entries(struct netlink *n, uint16_t type, sa_family_t family, st
 
         head->rtm_family = (uint8_t)family;
         if (type == RTM_GETROUTE)
-                head->rtm_protocol = PROTOCOL_HAVEN; /* A router can have a million other routes. */
+                head->rtm_protocol = list->protocol; /* A router can have a million other routes. */
         int error = netlink_transact(n, request, collect_entry, list);
         return error == -EINTR || error == -EAFNOSUPPORT || error == -EOPNOTSUPP ? 0 : error;
 }
 
+static bool names_its_owner(const struct entry *e)
+{
+        return e->protocol != PROTOCOL_HAVEN_SELECTOR && !e->is_exemption;
+}
+
 static bool has_owner(const struct entry *e, const struct interfaces *all)
 {
-        return e->protocol == PROTOCOL_HAVEN && e->owner.family &&
-               address_table_find(&all->addresses, &e->owner, NULL);
+        return names_its_owner(e) && e->owner.family && address_table_find(&all->addresses, &e->owner, NULL);
 }
 
 static bool is_orphan(const struct entry *e, const struct entries *list, const struct interfaces *all)
 {
-        if (e->protocol == PROTOCOL_HAVEN)
+        if (names_its_owner(e))
                 return !has_owner(e, all);
         for (size_t i = 0; i < list->count; i++)
                 if (list->item[i].table == e->table && has_owner(&list->item[i], all))
@@ -112,9 +121,10 @@ static int remove_entry(struct netlink *n, struct entry *e)
         return error == -ENOENT || error == -ESRCH ? 0 : error;
 }
 
-static int remove_orphans(struct netlink *n, const struct interfaces *all, uint16_t type, sa_family_t family)
+static int remove_orphans(struct netlink *n, const struct interfaces *all, uint16_t type, sa_family_t family,
+                          uint8_t protocol)
 {
-        struct entries list = {0};
+        struct entries list = {.protocol = protocol};
         int error = list_entries(n, type, family, &list);
 
         for (size_t i = 0; i < list.count; i++) {
@@ -133,9 +143,9 @@ static int remove_all_orphans(struct netlink *n, struct interfaces *all)
                 return error;
         error = 0;
         /* The rules go first, so that none selects a table that has lost its routes. */
-        for (int i = 0; i < 4; i++) {
-                int r = remove_orphans(n, all, i < 2 ? RTM_GETRULE : RTM_GETROUTE,
-                                       i % 2 ? AF_INET6 : AF_INET);
+        for (int i = 0; i < 6; i++) {
+                int r = remove_orphans(n, all, i < 2 ? RTM_GETRULE : RTM_GETROUTE, i % 2 ? AF_INET6 : AF_INET,
+                                       i < 4 ? PROTOCOL_HAVEN : PROTOCOL_HAVEN_OUTGOING);
                 error = error ? error : r;
         }
         return error;
@@ -151,7 +161,7 @@ void vip_remove_orphaned_routes(void)
                 error = remove_all_orphans(&n, &all);
         if (error)
                 log_warning("cannot remove the routes and rules of former virtual IPs: %s; look for "
-                            "'proto 94' and 'proto 95' in 'ip rule' and 'ip route show table all'",
+                            "'proto 94' to 'proto 96' in 'ip rule' and 'ip route show table all'",
                             strerror(-error));
         interfaces_free(&all);
         netlink_close(&n);

@@ -33,6 +33,8 @@ static const char *describe_route_error(int error)
         case -EINVAL: return "the gateway is not in a subnet of this interface";
         case -EOPNOTSUPP:
         case -EAFNOSUPPORT: return "the kernel does not support multiple routing tables";
+        case -EBUSY: return "another virtual IP is the source on this interface";
+        case -E2BIG: return "the main routing table is too large; use the setting 'route' instead";
         default: return strerror(-error);
         }
 }
@@ -84,7 +86,7 @@ void vip_routes_add(struct address *a, uint32_t valid_s)
         char text[ROUTE_TEXT_SIZE], what[sizeof(a->route_text)] = "";
         int error = 0;
 
-        if (a->table == 0 && a->route_count == 0)
+        if (a->table == 0 && a->route_count == 0 && !a->outgoing.is_source)
                 return;
         a->routed = true;
         for (size_t i = 0; i < a->route_count; i++) {
@@ -102,6 +104,11 @@ void vip_routes_add(struct address *a, uint32_t valid_s)
                 error = r;
                 text_copy(what, sizeof(what), rule);
         }
+        r = a->outgoing.is_source ? vip_outgoing_update(a, true) : 0;
+        if (r < 0 && error == 0) {
+                error = r;
+                text_copy(what, sizeof(what), "the routes for 'source = yes'");
+        }
         record_route_result(a, error, what);
 }
 
@@ -113,6 +120,8 @@ void vip_routes_remove(struct address *a)
                 return;
         a->routed = false;
         a->route_error = 0;
+        if (a->outgoing.is_source)
+                vip_outgoing_update(a, false);
         if (a->rule_count > 0)
                 netlink_selector_flush(requests, a->ip.family, a->table);
         if (a->table)

@@ -61,6 +61,13 @@ typedef void address_event_fn(void *user, struct address *a, enum address_event 
 #define ADDRESS_ROUTES_MAX 16
 #define ADDRESS_RULES_MAX  8
 
+/* Whether an address is the source of outgoing connections, and for which hosts it is not. */
+struct address_outgoing {
+        bool is_source;
+        struct ip *exempt;
+        size_t exempt_count;
+};
+
 /* The routes of an address. They are added after the address, and removed before it. */
 struct address_routes {
         const struct route *route; /* Each route uses the address as its source. */
@@ -143,6 +150,8 @@ void address_adopt(struct address *a, instant lease_end);
 /* Changes the options of the address. A new label or broadcast address takes effect only when the address is
  * next added to the kernel. */
 void address_set_options(struct address *a, const struct address_options *options);
+/* Takes ownership of `outgoing.exempt`, which is on the heap. */
+void address_set_outgoing(struct address *a, struct address_outgoing outgoing);
 /* Replaces the routes. A held address stays up. */
 void address_set_routes(struct address *a, const struct address_routes *routes);
 /* Removes the routes that an earlier haven-core has left. The address must be known not to be in the

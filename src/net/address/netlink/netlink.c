@@ -389,7 +389,7 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
 
         head->rtm_family = (uint8_t)route->destination.family;
         head->rtm_dst_len = route->prefix_length;
-        head->rtm_protocol = PROTOCOL_HAVEN;
+        head->rtm_protocol = r->protocol ? r->protocol : PROTOCOL_HAVEN;
         head->rtm_scope = route->via.family || route->blackhole || ipv6 ? RT_SCOPE_UNIVERSE : RT_SCOPE_LINK;
         head->rtm_type = route->blackhole ? RTN_BLACKHOLE : RTN_UNICAST;
         head->rtm_flags = route->onlink ? RTNH_F_ONLINK : 0;
@@ -397,7 +397,13 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
                 put_ip(request, RTA_DST, &route->destination);
         if (route->via.family)
                 put_ip(request, RTA_GATEWAY, &route->via);
-        put_ip(request, RTA_PREFSRC, &r->source);
+        if (r->source.family)
+                put_ip(request, RTA_PREFSRC, &r->source);
+        if (r->mtu) {
+                struct nlattr *metrics = mnl_attr_nest_start(request, RTA_METRICS);
+                mnl_attr_put_u32(request, RTAX_MTU, r->mtu);
+                mnl_attr_nest_end(request, metrics);
+        }
         /* An IPv4 blackhole route has no interface, and the kernel puts an IPv6 one on the loopback interface. */
         if (!route->blackhole || ipv6)
                 mnl_attr_put_u32(request, RTA_OIF, route->blackhole ? LOOPBACK_INDEX : r->ifindex);

@@ -59,7 +59,11 @@ int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefi
 #define PROTOCOL_HAVEN          94
 #define PROTOCOL_HAVEN_SELECTOR 95
 
+#define PROTOCOL_HAVEN_OUTGOING 96 /* The routes of outgoing.c. */
+
 struct netlink_route {
+        uint8_t protocol; /* 0 for PROTOCOL_HAVEN. */
+        uint32_t mtu;     /* 0 for that of the interface. */
         struct route route;
         struct ip source; /* The preferred source, which is an address of this machine. */
         unsigned ifindex; /* Ignored for a blackhole route. */

@@ -2,6 +2,8 @@
  * (resource/engine/resource_ops.h) to src/net/address, which does the actual work in haven-core. */
 #include "resource/engine/resource_ops.h"
 
+#include "base/array.h"
+#include "base/path.h"
 #include "base/problem/problem.h"
 #include "base/problem/types.h"
 #include "base/text.h"
@@ -176,6 +178,40 @@ static int init_bgp(struct resource *r)
         return bgp_announcement_new(r, &as_address_resource(r)->bgp);
 }
 
+static bool exempt_host(struct address_outgoing *outgoing, const struct ip *host)
+{
+        struct ip *added = ARRAY_APPEND(outgoing->exempt, outgoing->exempt_count);
+
+        if (added)
+                *added = *host;
+        return added;
+}
+
+/* Replication and the quorum must not depend on a virtual IP, so the nodes and the arbiter are exempt. */
+static int set_outgoing(struct resource *r, bool is_source)
+{
+        const struct config *c = r->context->setup.config;
+        struct address_outgoing outgoing = {.is_source = is_source};
+        bool is_complete = true;
+        uint16_t port;
+        struct ip ip;
+
+        for (size_t n = 0; is_source && n < c->node_count; n++)
+                for (size_t i = 0; i < c->node[n].address_count; i++)
+                        is_complete &= exempt_host(&outgoing, &c->node[n].address[i]);
+        for (size_t i = 0; is_source && i < c->arbiter.target_count; i++)
+                is_complete &= exempt_host(&outgoing, &c->arbiter.target[i]);
+        for (char **url = c->arbiter.endpoint; is_source && url && *url; url++) {
+                const char *host = strstr(*url, "://");
+                if (host && ip_parse_endpoint(PATH_FORMAT("%.*s", (int)strcspn(host + 3, "/"), host + 3), &ip,
+                                              &port) == 0)
+                        is_complete &= exempt_host(&outgoing, &ip);
+        }
+        outgoing.is_source &= is_complete;
+        address_set_outgoing(as_address_resource(r)->address, outgoing);
+        return is_complete ? 0 : -ENOMEM;
+}
+
 static int vip_resource_init(struct resource *r)
 {
         struct address_spec want = {.ip = r->config.address.ip,
@@ -191,6 +227,8 @@ static int vip_resource_init(struct resource *r)
         int error = address_new(r->context->setup.vip_manager, &want, on_address_event, r,
                                 &as_address_resource(r)->address);
 
+        if (!error)
+                error = set_outgoing(r, r->config.address.is_source);
         if (error)
                 return error;
         address_set_isolation_callback(as_address_resource(r)->address, on_reachability_changed);
@@ -353,6 +391,9 @@ static int vip_resource_reconfigure(struct resource *r, const struct config_reso
         address_set_skip_probe(as_address_resource(r)->address, config->address.skip_probe);
         address_set_options(as_address_resource(r)->address, &options);
         address_set_routes(as_address_resource(r)->address, &routes);
+        int error = set_outgoing(r, config->address.is_source);
+        if (error)
+                return error;
         return as_address_resource(r)->provider
                        ? address_provider_reconfigure(as_address_resource(r)->provider, config)
                        : 0;

@@ -33,6 +33,9 @@ static const struct config_setting settings_table[] = {
         {"address", "announce-repeat", &value_type_repeat_count,
          .offset = RESOURCE_FIELD(address.announce_repeat), .min = 1, .max = 20, .default_value = "1",
          .original_default = "", .help = "number of copies of each periodic announcement"},
+        {"address", "source", &value_type_optional_bool, .offset = RESOURCE_FIELD(address.is_source),
+         .default_value = "no", .original_default = "",
+         .help = "whether outgoing connections use the address as their source"},
         {"address", "route", &value_type_routes, .is_list = true, .offset = RESOURCE_FIELD(address.route),
          .count_offset = RESOURCE_FIELD(address.route_count), .max = ROUTES_MAX, .default_value = "",
          .original_default = "", .help = "\"NETWORK via GATEWAY\" routes that move with the address"},
@@ -190,6 +193,11 @@ static void validate_virtual_ip(struct config_tree *t, const struct config *c,
                               : "is link-local and therefore requires an interface; add device = INTERFACE";
         validate_label_and_routes(t, r);
         validate_rules(t, r);
+        if (r->address.is_source && (r->address.bgp.daemon || ip_is_link_local(&r->address.ip)))
+                config_error(
+                        t, r->place,
+                        "address %s: a link-local address or one with 'bgp' cannot be the source of outgoing connections; remove the 'source' setting",
+                        text);
         if (why)
                 config_error(t, r->place, "address %s %s", text, why);
         else if (r->address.prefix == 0)

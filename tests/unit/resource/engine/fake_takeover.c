@@ -123,6 +123,11 @@ void address_set_options(struct address *a, const struct address_options *option
 {
 }
 
+void address_set_outgoing(struct address *a, struct address_outgoing outgoing)
+{
+        free(outgoing.exempt);
+}
+
 void address_set_routes(struct address *a, const struct address_routes *routes)
 {
 }
