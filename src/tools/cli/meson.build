@@ -16,7 +16,7 @@ helpers += {'haven-join': {
 haven_sources = files(
   'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'json_result.c', 'lvs_format.c',
   'main.c', 'commands/setup.c', 'probe_once.c', 'service_watch.c', 'check/obstacles.c', 'agents/agents.c', 'check/against_running.c',
-  'check/databases.c', 'check/director.c', 'check/machine.c', 'check/units.c',
+  'check/databases.c', 'check/director.c', 'check/machine.c', 'check/source_address.c', 'check/units.c',
   'commands/admin.c', 'commands/agents.c', 'commands/check.c',
   'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
   'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',

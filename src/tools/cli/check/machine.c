@@ -410,6 +410,8 @@ static void check_resource_on_node(const struct config_node *n, const struct con
 
         if (cli_find_missing_device(n, g, r, own && cli_is_local_address(own), obstacle))
                 fprintf(stderr, "on this machine: group %s: %s %s: %s\n", g->name, kind, r->name, obstacle);
+        if (r->kind == RESOURCE_ADDRESS)
+                cli_check_source_address(n, g, r);
         if (r->kind == RESOURCE_DRBD && r->drbd.link > 1 && (size_t)r->drbd.link <= n->address_count)
                 own = config_local_ip(n, &n->address[r->drbd.link - 1]);
         if ((config_type_is_replicated(r->kind) || r->kind == RESOURCE_GLUSTER) && vrf_for_local_address(own))

@@ -22,3 +22,7 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
 const char *cli_get_unit_property(const char *properties, const char *name);
 /* Returns true if `address` is assigned to an interface of this machine. */
 bool cli_is_local_address(const struct ip *address);
+
+/* Warns if this server's present address is about to become the virtual IP `r`. */
+void cli_check_source_address(const struct config_node *n, const struct config_group *g,
+                              const struct config_resource *r);
