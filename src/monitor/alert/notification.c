@@ -100,7 +100,7 @@ void notification_split_subject(const struct notification *n, struct notificatio
 
 bool notification_is_informational(const struct notification *n)
 {
-        return n->event & (ALERT_UP | ALERT_MOVED | ALERT_ACKNOWLEDGED | ALERT_RESOLVED);
+        return n->event & INFORMATIONAL_TYPES;
 }
 
 enum { RANK_DETAIL, RANK_ENDED_FAILURE, RANK_RECOVERY, RANK_FAILURE };
@@ -122,6 +122,9 @@ static int rank_in_message(const struct notification *one, const struct notifica
         }
         if (informational)
                 return one->event == ALERT_MOVED ? RANK_DETAIL : RANK_RECOVERY;
+        /* The condition may have ended by now, and the failure that has caused it says more. */
+        if (one->event & SINGULAR_TYPES)
+                return RANK_FAILURE;
         return RANK_FAILURE + 2 * (int)one->severity + (one->event == ALERT_FLAPPING);
 }
 

@@ -8,6 +8,9 @@
 #include "base/duration.h"
 #include "base/parse.h"
 #include "base/text.h"
+#include "cluster/placement/placement.h"
+#include "config/alert.h"
+#include "daemon/core/monitoring/excuses.h"
 #include "daemon/core/problems/problems.h"
 
 #include <stdlib.h>
@@ -15,19 +18,9 @@
 
 /* An incident is announced after this time even if the cluster has not settled. A group that is still starting
  * has become a confirmed problem by then. */
-#define SETTLE_MAX span_s(30)
-/* A problem that begins within this time around the failure of a node or its network is a consequence. */
-#define CONSEQUENCE_BEFORE span_s(15)
-#define CONSEQUENCE_AFTER  span_s(120)
-#define CONSEQUENCE_GRACE  span_s(40)  /* How long a consequence may outlast its cause unannounced. */
-#define PLANNED_WORK_MAX   span_s(600) /* How long a node may be offline or have a problem by plan. */
-#define WITNESS_REBOOT_MAX span_s(300) /* The nodes cannot tell its reboot from a failure. */
-#define FLAP_WINDOW        span_s(300) /* A second failure within this time is flapping. */
-#define LASTING_FAILURE    span_s(60)  /* A flapping object that stays down this long is reported again. */
-#define CLOCK_SLACK        span_s(2)   /* Problems are noticed later than the moves that they cause. */
-
-#define GROUP_FAILURES "group-failed group-blocked group-not-running group-check-down resource-failed"
-#define NODE_FAILURES  "node-offline interface-down gateway-unreachable node-check-down link-down link-one-way"
+#define SETTLE_MAX      span_s(30)
+#define FLAP_WINDOW     span_s(300) /* A second failure within this time is flapping. */
+#define LASTING_FAILURE span_s(60)  /* A flapping object that stays down this long is reported again. */
 
 /* The incidents whose notifications are not `problem` and `resolved`, with the kinds of their events. */
 static const struct incident_type {
@@ -43,6 +36,10 @@ static const struct incident_type {
         {"real-server-down", ALERT_DOWN, "problem", "problem"},
         {"virtual-service-down", ALERT_DOWN, "problem", "problem"},
         {"no-quorum", ALERT_QUORUM_LOST, "quorum-lost", "problem"},
+        /* Only a pager has these incidents. Their codes are the names of the types. */
+        {"split", ALERT_SPLIT_BRAIN, "split", "problem"},
+        {"blocked", ALERT_BLOCKED, "group-blocked", "problem"},
+        {"fenced", ALERT_FENCED, "fence", "problem"},
         {NULL, ALERT_PROBLEM, "problem", "problem"},
 };
 
@@ -58,6 +55,12 @@ static const struct incident_type *get_type(const struct problem *p)
 static instant wall_now(void)
 {
         return (instant){instant_wall_clock_us()};
+}
+
+static bool is_served(const struct core *core, int group)
+{
+        return monitoring_is_group_running(core, group) ||
+               cluster_serving_node(core->cluster, (uint8_t)group, instant_now()) != NODE_NONE;
 }
 
 /* --- Records --- */
@@ -99,6 +102,11 @@ static struct cluster_incident load(const struct monitoring *mon, const struct p
         return i;
 }
 
+bool monitoring_is_announced(const struct monitoring *mon, const struct problem *p)
+{
+        return load(mon, p).announced;
+}
+
 static void store(struct monitoring *mon, const struct cluster_incident *i)
 {
         uint8_t bytes[CLUSTER_INCIDENT_RECORD_MAX];
@@ -110,17 +118,6 @@ static void store(struct monitoring *mon, const struct cluster_incident *i)
 
 /* --- Acknowledgments and silences --- */
 
-/* Returns whether the object of the problem is a real server with this address and, unless it is 0, port. */
-static bool is_real_server(const struct problem *p, const struct ip *ip, uint16_t port)
-{
-        struct ip own;
-        uint16_t own_port;
-
-        return text_starts_with(p->object, "real ") &&
-               ip_parse_endpoint(p->object + strlen("real "), &own, &own_port) == 0 && ip_equal(&own, ip) &&
-               (port == 0 || port == own_port);
-}
-
 static bool covers(const struct monitoring *mon, const struct watch_suppression *m, const struct problem *p)
 {
         struct ip ip;
@@ -129,7 +126,8 @@ static bool covers(const struct monitoring *mon, const struct watch_suppression 
         if (m->type == SUPPRESSION_ACKNOWLEDGED && p->since_us > m->since_wall_us)
                 return false;
         if (m->about[0] == '@')
-                return ip_parse_endpoint(m->about + 1, &ip, &port) == 0 && is_real_server(p, &ip, port);
+                return ip_parse_endpoint(m->about + 1, &ip, &port) == 0 &&
+                       monitoring_is_real_server(p, &ip, port);
         /* A cluster often has the name of its group. The name then selects the group only. */
         return strcmp(m->about, p->group) == 0 || strcmp(m->about, p->node) == 0 ||
                strcmp(m->about, p->code) == 0 ||
@@ -183,7 +181,9 @@ static void begin(struct monitoring *mon, const struct problem *identity, const 
                 i.problem.severity = identity->severity;
                 i.problem.since_us = is_worse ? wall_now().us : identity->since_us;
                 i.announced = i.consequence = i.withheld = false;
-                memset(i.state.notify_state, 0, sizeof(i.state.notify_state));
+                /* An alert that has been notified must get the end, even if this failure is never announced. */
+                for (size_t k = 0; k < ALERTS_MAX; k++)
+                        i.state.notify_state[k].uncheckable = i.state.notify_state[k].notified;
                 text_copy(i.kind, sizeof(i.kind), kind);
         }
         if (!i.failing) {
@@ -198,10 +198,15 @@ static void begin(struct monitoring *mon, const struct problem *identity, const 
         store(mon, &i);
 }
 
-/* A watch has incidents of its own, and maintenance is not a failure. */
+static bool is_watch_problem(const struct problem *p)
+{
+        return text_has_word("watch-down watch-unknown", p->code);
+}
+
+/* A watch has incidents of its own. */
 static bool is_incident(const struct problem *p)
 {
-        return p->confirmed && !text_has_word("watch-down watch-unknown maintenance", p->code);
+        return p->confirmed && !is_watch_problem(p);
 }
 
 static void begin_from_problem(struct monitoring *mon, const struct problem *p)
@@ -235,7 +240,7 @@ void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p)
 /* Returns whether the alert gets the failures and recoveries of incidents, rather than events. */
 static bool follows_incidents(const struct config_alert *a)
 {
-        return a->on == ALERT_DEFAULT_EVENTS || a->unacknowledged.us > 0;
+        return config_alert_reports_all_incidents(a) || a->unacknowledged.us > 0 || config_alert_is_pager(a);
 }
 
 static void notify_event(struct monitoring *mon, const struct problem *identity, struct notification n)
@@ -246,15 +251,64 @@ static void notify_event(struct monitoring *mon, const struct problem *identity,
         n.incident = incident_key(identity);
         for (int k = 0; k < (int)mon->core->config->alert_count; k++) {
                 const struct config_alert *a = &mon->core->config->alert[k];
-                /* These types have no recovery, so no incident reports them. */
-                bool is_singular = n.event & (ALERT_SPLIT_BRAIN | ALERT_FENCED | ALERT_BLOCKED);
                 bool is_awaited = n.event & (ALERT_UP | ALERT_RESOLVED) && i.state.notify_state[k].notified;
+                unsigned types = config_alert_get_types(a);
+                /* No incident of the cluster reports the problem of a watch. */
+                bool gets_event = is_watch_problem(identity) ? a->on & (ALERT_PROBLEM | ALERT_RESOLVED) &&
+                                                                       a->unacknowledged.us == 0
+                                                             : !follows_incidents(a);
 
-                if (a->on & n.event && alert_matches_subject(a, n.subject) && (!silenced || is_awaited) &&
-                    (is_singular ? a->unacknowledged.us == 0
-                                 : !follows_incidents(a) && !(i.state.flapping && a->on & ALERT_FLAPPING)))
+                is_awaited |= n.event == ALERT_RESOLVED && config_alert_is_pager(a);
+                if (gets_event && types & n.event && alert_matches_subject(a, n.subject) &&
+                    (!silenced || is_awaited) && !(i.state.flapping && types & ALERT_FLAPPING))
                         alert_queue_put(mon->alert_queue, k, n, NULL);
         }
+}
+
+/* Reports an event that no recovery follows. For a pager, the event begins an incident, so that its key ends. */
+static void notify_singular_event(struct monitoring *mon, struct problem identity, struct notification n)
+{
+        const struct config *c = mon->core->config;
+        bool has_paged = false;
+
+        if (find_suppression(mon, &identity, false))
+                return;
+        text_copy(identity.code, sizeof(identity.code), config_alert_event_name(n.event));
+        if (identity.group[0])
+                identity.node[0] = '\0';
+        if (!n.subject[0])
+                text_format(identity.object, sizeof(identity.object), "cluster %s", c->cluster);
+        struct cluster_incident i = load(mon, &identity);
+        n.incident = incident_key(&identity);
+        for (int k = 0; k < (int)c->alert_count; k++) {
+                const struct config_alert *a = &c->alert[k];
+
+                if (!(config_alert_get_types(a) & n.event) || !alert_matches_subject(a, n.subject) ||
+                    a->unacknowledged.us > 0)
+                        continue;
+                alert_queue_put(mon->alert_queue, k, n, NULL);
+                i.state.notify_state[k].notified = config_alert_is_pager(a);
+                i.state.notify_state[k].notified_at = wall_now();
+                has_paged |= config_alert_is_pager(a);
+        }
+        describe(&i, &n);
+        text_copy(i.kind, sizeof(i.kind), n.kind);
+        i.problem.severity = n.severity;
+        i.failing = i.announced = true;
+        i.wait_until.us = 0;
+        if (has_paged)
+                store(mon, &i);
+}
+
+/* A program can act on the location of a group, for example to update DNS, so no silence withholds these events. */
+static void notify_group_followers(struct monitoring *mon, const struct notification *n)
+{
+        const struct config *c = mon->core->config;
+
+        for (int k = 0; k < (int)c->alert_count; k++)
+                if (config_alert_follows_groups(&c->alert[k]) &&
+                    alert_matches_subject(&c->alert[k], n->subject))
+                        alert_queue_put(mon->alert_queue, k, *n, NULL);
 }
 
 void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n)
@@ -282,6 +336,21 @@ static struct problem identify_event(const struct core *core, const char *kind, 
         else if (g >= 0)
                 text_copy(p.node, sizeof(p.node), core->config->node[core->self].name);
         return p;
+}
+
+/* Returns the effect on clients of an event of the type `on`. */
+static enum problem_severity get_event_severity(const struct core *core, unsigned on,
+                                                const struct problem *identity)
+{
+        int g = config_find_group(core->config, identity->group);
+
+        if (on & INFORMATIONAL_TYPES || (g < 0 && !identity->node[0]))
+                return SEVERITY_WARNING;
+        if (g < 0)
+                return on == ALERT_QUORUM_LOST ? SEVERITY_SERVICE_DOWN : SEVERITY_REDUNDANCY_LOST;
+        if (placement_stopped_groups(core->settings, cluster_document(core->cluster)) & 1ULL << g)
+                return SEVERITY_REDUNDANCY_LOST;
+        return on == ALERT_SPLIT_BRAIN || !is_served(core, g) ? SEVERITY_SERVICE_DOWN : identity->severity;
 }
 
 /* A node that fails counts even if it is back before its problem is confirmed. */
@@ -361,13 +430,20 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
                 return;
         }
         struct problem identity = identify_event(core, kind, subject);
-        struct notification n = {.event = on, .since_us = identity.since_us};
+        struct notification n = {.event = on,
+                                 .severity = get_event_severity(core, on, &identity),
+                                 .since_us = identity.since_us};
         text_copy(n.kind, sizeof(n.kind), kind);
         text_copy(n.subject, sizeof(n.subject), subject);
         text_copy(n.text, sizeof(n.text), text);
         text_format(n.summary, sizeof(n.summary), "%s%s%.*s", subject, subject[0] ? ": " : "",
                     (int)strcspn(text, ";"), text);
-        notify_event(mon, &identity, n);
+        if (on & SINGULAR_TYPES)
+                notify_singular_event(mon, identity, n);
+        else
+                notify_event(mon, &identity, n);
+        if (on == ALERT_MOVED || strcmp(kind, cluster_log_event_type_name(EVENT_GROUP_STARTED)) == 0)
+                notify_group_followers(mon, &n);
         /* The other failures of a node last long enough to be problems. */
         if (code == CODE_FAILOVER || code == CODE_NODE_UNREACHABLE)
                 begin_for_unreachable_nodes(mon);
@@ -379,117 +455,6 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
 void core_raise_alert(struct core *core, unsigned on, const char *kind, const char *subject, const char *text)
 {
         monitoring_on_event(core, on, kind, CODE_NONE, subject, text);
-}
-
-/* --- Causes and consequences --- */
-
-/* Returns the node that the problem is about, also if that node is a real server, or -1. */
-static int find_affected_node(const struct config *c, const struct problem *p)
-{
-        for (int node = 0; node < (int)c->node_count; node++)
-                for (size_t k = 0; k < c->node[node].address_count; k++)
-                        if (is_real_server(p, &c->node[node].address[k], 0))
-                                return node;
-        return p->node[0] ? config_find_node(c, p->node) : -1;
-}
-
-static bool has_shut_down(const struct core *core, int node)
-{
-        struct state_reason reason;
-
-        return cluster_node_status(core->cluster, (uint8_t)node, instant_now(), &reason) == NODE_OFFLINE &&
-               reason.code == CODE_NODE_LEFT;
-}
-
-/* Returns whether the problem is still excused, if it must be announced after `limit`. The announcement follows
- * CONSEQUENCE_GRACE after the end of an excuse. */
-static bool is_within(const struct problem *p, span limit)
-{
-        return wall_now().us - p->since_us < span_sub(limit, CONSEQUENCE_GRACE).us;
-}
-
-static bool is_timed_standby(const struct member *m)
-{
-        return m->standby && m->standby_left.us > 0;
-}
-
-/* Returns whether a standby still excuses that the group cannot fail over. A standby is the cause if it has
- * left the group only one node, or if the problem began with it. */
-static bool is_planned_loss_of_failover(const struct monitoring *mon, int group, const struct problem *p)
-{
-        const struct config_group *g = &mon->core->config->group[group];
-        const struct member *member = cluster_document(mon->core->cluster)->member;
-        size_t in_service = 0;
-
-        for (size_t k = 0; k < g->node_count; k++)
-                in_service += !member[g->node[k]].standby;
-        for (size_t k = 0; k < g->node_count; k++) {
-                const struct member *m = &member[g->node[k]];
-                bool is_recent = mon->in_service_at_us[g->node[k]] >= p->since_us - CONSEQUENCE_BEFORE.us;
-
-                if (m->standby && (in_service <= 1 || is_recent) &&
-                    (is_timed_standby(m) || is_within(p, PLANNED_WORK_MAX)))
-                        return true;
-        }
-        return false;
-}
-
-/* Returns whether an operator's standby, detach, shutdown, reboot or maintenance explains the problem. */
-static bool is_planned(const struct monitoring *mon, const struct problem *p)
-{
-        const struct core *core = mon->core;
-        int node = find_affected_node(core->config, p), group = config_find_group(core->config, p->group);
-        const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
-
-        if (a && a->maintenance.on && !a->maintenance.resource)
-                return true;
-        if (core->witness && strcmp(p->code, "arbiter-unreachable") == 0 &&
-            cluster_has_lease(core->cluster, instant_now()) && is_within(p, WITNESS_REBOOT_MAX))
-                return true;
-        if (group >= 0 && strcmp(p->code, "no-failover") == 0)
-                return is_planned_loss_of_failover(mon, group, p);
-        if (node < 0 || p->severity == SEVERITY_SERVICE_DOWN)
-                return false;
-        const struct member *m = &cluster_document(core->cluster)->member[node];
-        /* A standby stops the node's real servers. */
-        if (is_timed_standby(m) && strcmp(p->code, "real-server-down") == 0)
-                return true;
-        return (m->standby || m->detached || has_shut_down(core, node)) && is_within(p, PLANNED_WORK_MAX);
-}
-
-/* Returns whether `p` is a symptom of the failure `cause` of a node or its network. */
-static bool is_symptom(const struct monitoring *mon, const struct problem *p, const struct problem *cause)
-{
-        int node = find_affected_node(mon->core->config, p);
-        bool same_node = node >= 0 && strcmp(mon->core->config->node[node].name, cause->node) == 0;
-
-        if (cause == p || !cause->confirmed || !text_has_word(NODE_FAILURES, cause->code) ||
-            p->since_us < cause->since_us - CONSEQUENCE_BEFORE.us ||
-            p->since_us > cause->since_us + CONSEQUENCE_AFTER.us)
-                return false;
-        /* Of two such failures, the one that was announced or is listed first is the cause. */
-        if (text_has_word(NODE_FAILURES, p->code) && cause > p && !load(mon, cause).announced)
-                return false;
-        if (strcmp(p->code, "real-server-down") == 0)
-                return same_node;
-        return same_node || node < 0 || !cause->node[0] ? !text_starts_with(p->code, "failure-")
-                                                        : p->severity == SEVERITY_WARNING;
-}
-
-/* `p` is an item of the list of problems. An offline node and an outage are never mere consequences. */
-static bool has_cause(const struct monitoring *mon, const struct problem *p)
-{
-        const struct problem_list *list = core_problems_get_list(mon->core);
-
-        if (strcmp(p->code, "node-offline") == 0)
-                return false;
-        if (p->severity == SEVERITY_SERVICE_DOWN)
-                return p->caused_by && strcmp(list->item[p->caused_by - 1].code, p->code) == 0 &&
-                       !text_has_word(GROUP_FAILURES, p->code);
-        for (size_t k = 0; k < list->count; k++)
-                if (is_symptom(mon, p, &list->item[k]))
-                        return true;
-        return p->caused_by;
 }
 
 /* --- Notifications --- */
@@ -511,8 +476,7 @@ enum impact { IMPACT_NONE, IMPACT_RUNS, IMPACT_MOVED, IMPACT_DOWN };
 static enum impact get_impact(const struct core *core, int group, int64_t since_us)
 {
         const struct problem_list *list = core_problems_get_list(core);
-        bool runs = monitoring_is_group_running(core, group) ||
-                    cluster_serving_node(core->cluster, (uint8_t)group, instant_now()) != NODE_NONE;
+        bool runs = is_served(core, group);
 
         for (const struct problem *p = list->item; p < list->item + list->count; p++)
                 if (p->severity == SEVERITY_SERVICE_DOWN && (p->confirmed || !runs) &&
@@ -557,6 +521,17 @@ void monitoring_describe_impact(void *user, const struct notification *lead, cha
                 text_format(text + n, size - n, " (and %d more)", count - 1);
 }
 
+/* A program takes the node of `group-started` for the location of the group, but the leader ends an incident. */
+static void set_serving_node(const struct core *core, struct notification *n)
+{
+        int group = config_find_group(core->config, n->subject);
+        uint8_t node =
+                group < 0 ? NODE_NONE : cluster_serving_node(core->cluster, (uint8_t)group, instant_now());
+
+        if (node != NODE_NONE)
+                text_copy(n->node, sizeof(n->node), core->config->node[node].name);
+}
+
 /* Returns the notification of this type about the incident. */
 static struct notification compose(const struct monitoring *mon, const struct cluster_incident *i,
                                    unsigned type)
@@ -572,6 +547,8 @@ static struct notification compose(const struct monitoring *mon, const struct cl
                           strcmp(i->kind, "group-broken") == 0 ? "group-restarted"
                           : strcmp(i->kind, "check-down") == 0 ? "check-up"
                                                                : get_type(p)->recovery_kind);
+        if (type == ALERT_UP && text_starts_with(n.kind, "group-"))
+                set_serving_node(mon->core, &n);
         if (type & (ALERT_UP | ALERT_RESOLVED))
                 return n;
         text_copy(n.kind, sizeof(n.kind), type == ALERT_PROBLEM ? "problem" : i->kind);
@@ -601,7 +578,7 @@ static void send_notification(struct monitoring *mon, const struct cluster_incid
         text_format(id, sizeof(id), "%s %u %llx %lld %lld.%u", a->name, type,
                     (unsigned long long)incident_key(&i->problem), (long long)i->problem.since_us,
                     (long long)i->state.transition_at[0].us, i->state.notify_state[alert].reminder_count);
-        if (type & a->on || (type && a->on == ALERT_DEFAULT_EVENTS))
+        if (type & config_alert_get_types(a) || (type && config_alert_reports_all_incidents(a)))
                 alert_queue_put(mon->alert_queue, alert, compose(mon, i, type), id);
 }
 
@@ -633,8 +610,10 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
 {
         const struct config_alert *a = &mon->core->config->alert[alert];
         const struct problem *p = &i->problem;
-        unsigned failure = get_type(p)->failure & a->on ? get_type(p)->failure : ALERT_PROBLEM;
-        bool muted = i->state.flapping && a->on & ALERT_FLAPPING, follows = follows_incidents(a);
+        unsigned failure =
+                get_type(p)->failure & config_alert_get_types(a) ? get_type(p)->failure : ALERT_PROBLEM;
+        bool muted = i->state.flapping && config_alert_get_types(a) & ALERT_FLAPPING,
+             follows = follows_incidents(a);
         struct incident_status s = {.now = wall_now(),
                                     .since = {p->since_us},
                                     .failure = i->failing ? failure : 0,
@@ -643,7 +622,9 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
         instant failed_at = i->state.transition_at[0];
 
         if (!alert_matches_subject(a, monitoring_problem_subject(p)) ||
-            !(failure & a->on || a->on == ALERT_DEFAULT_EVENTS))
+            !(failure & config_alert_get_types(a) || config_alert_reports_all_incidents(a)))
+                return;
+        if (get_type(p)->failure & SINGULAR_TYPES && !state->notified)
                 return;
         unsigned due = incident_next_notification(&i->state, mon->core->config, alert, &s);
         if (due == ALERT_UP) {
@@ -679,7 +660,8 @@ static void announce(struct monitoring *mon, struct cluster_incident *i)
                 notify_alert(mon, i, k);
                 if (is_first && i->state.flapping && i->state.notify_state[k].notified)
                         send_notification(mon, i, k, ALERT_FLAPPING);
-                if (is_first && a->on == ALERT_DEFAULT_EVENTS && a->unacknowledged.us == 0 && !a->body)
+                if (is_first && config_alert_reports_all_incidents(a) && a->unacknowledged.us == 0 &&
+                    !a->body && !config_alert_follows_groups(a))
                         send_moves(mon, i, k);
         }
 }
@@ -713,14 +695,27 @@ static const struct problem *find_problem(const struct survey *s, uint64_t key)
         return NULL;
 }
 
+/* A singular event has no problem of its own, so it lasts while its subject has one that is as severe. */
+static bool has_lasting_effect(const struct survey *s, const struct problem *event)
+{
+        for (const struct problem *p = s->list->item; p < s->list->item + s->list->count; p++)
+                if (p->severity >= event->severity &&
+                    strcmp(monitoring_problem_subject(p), monitoring_problem_subject(event)) == 0)
+                        return true;
+        return false;
+}
+
 /* Updates the delay of a failing incident. Returns whether the recovery has been observed. */
 static bool observe(struct monitoring *mon, const struct survey *s, struct cluster_incident *i,
                     const struct problem *p)
 {
         instant now = wall_now();
-        span delay = p || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
+        bool lasts =
+                p || (get_type(&i->problem)->failure & SINGULAR_TYPES && has_lasting_effect(s, &i->problem));
+        span delay =
+                lasts || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
 
-        if (!i->announced && (is_planned(mon, &i->problem) || (p && has_cause(mon, p)))) {
+        if (!i->announced && monitoring_is_excused(mon, &i->problem, p)) {
                 i->consequence = true;
                 i->wait_until.us = 0;
         } else if (i->consequence) {
@@ -804,9 +799,6 @@ void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role r
         struct cluster_incident i;
         char announcer[80];
 
-        for (size_t k = 0; k < mon->core->config->node_count; k++)
-                if (!cluster_document(mon->core->cluster)->member[k].standby)
-                        mon->in_service_at_us[k] = wall_now().us;
         if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self) {
                 format_announcer(mon->core, (uint8_t)mon->core->self, announcer);
                 monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, ""),
