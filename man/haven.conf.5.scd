@@ -436,7 +436,8 @@ A package that stops the unit has as long to start it. haven enables the unit me
 If the package leaves the unit stopped, haven starts it. Starts by haven do not count toward the unit's StartLimitBurst=.
 
 A unit has stopped when its processes are gone. If some remain after systemd's stop, as with an init script or KillMode=process, haven sends
-them SIGTERM after 1s, and kills them after *stop-timeout*.
+them SIGTERM after 1s, and kills them after *stop-timeout*. A restart on the same node spares those of KillMode=process, such as the jobs of
+cron, unless the unit is hung or fails again within twice its *start-timeout*.
 
 An active unit has failed when its last process exits, if the unit has Type=forking or was listening on a port. So has an init script or a
 unit with Type=oneshot whose processes had run for *start-timeout*. Earlier, they might be a part of the start, so an init script has failed

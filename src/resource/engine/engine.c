@@ -616,6 +616,19 @@ bool resource_is_on_trial(const struct resource *r)
         return false;
 }
 
+bool resource_restarts_in_place(const struct resource *r)
+{
+        bool stays = false;
+
+        for (const struct resource_group *g = r->context->groups; g; g = g->next)
+                for (size_t i = 0; i < g->count; i++) {
+                        if (g->resource[i]->pause != RESOURCE_PAUSE_NONE)
+                                return false;
+                        stays |= g->resource[i] == r && (g->state == GROUP_UP || group_is_coming_up(g));
+                }
+        return stays && !r->config.stopped;
+}
+
 static bool delays_verification(const struct resource_group *g, const struct resource *r)
 {
         if (r->state != RESOURCE_STARTED)

@@ -227,6 +227,8 @@ struct resource {
          * failed, and haven adds no restarts of its own. */
         bool keeps_crashing;
         unsigned crashes; /* How often it was restarted in that way since it last ran stably. */
+        /* The last stop was part of a restart, and has spared some processes. If the restart is given up, another stop follows. */
+        bool has_spared_processes;
         bool stray; /* The resource is running here but was started outside haven (RESOURCE_EV_STRAY). */
         /* The instance that was started outside haven cannot damage data, because it is a read-only mount. */
         bool stray_is_harmless;
@@ -348,6 +350,8 @@ bool resource_is_group_settled(const struct resource *r);
 bool resource_stop_stray_services(struct resource *r);
 /* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
 const struct config_group *resource_find_group(const struct resource *r);
+/* Returns true if the resource is to start again on this node after its stop, with the same files. */
+bool resource_restarts_in_place(const struct resource *r);
 /* Returns true while a failure would undo the switchover that has started the resource. */
 bool resource_is_on_trial(const struct resource *r);
 /* Returns true if `node` is one of the nodes of the resource's group. */

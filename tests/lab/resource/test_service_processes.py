@@ -35,7 +35,7 @@ ONESHOT = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/sh -c '%
 
 def start(servers, body, nodes=("alpha",), **named):
     c = servers(nodes=nodes, timing=NO_DEATH, **named,
-                groups=['group web { nodes = {%s}  failback = manual  restart = "9 in 1m"\n%s\n}\n' % (", ".join(nodes), body)])
+                groups=['group web { nodes = {%s}  failback = manual  restart = "60 in 1m"\n%s\n}\n' % (", ".join(nodes), body)])
     c.start()
     return c
 
@@ -74,10 +74,16 @@ def test_canceled_start_leaves_no_daemon(lab, servers):
     wait_cleared(c, "resource-outside-haven")
 
 
-def test_leftover_that_ignores_sigterm_is_killed(servers):
+def test_jobs_of_a_unit_survive_a_restart_but_not_a_stop(servers):
+    """The job ignores SIGTERM."""
+    first = "[Service]\nExecStartPre=/usr/bin/test ! -e /run/broken\nExecStart=/bin/sleep 1d\n"
     unit = "[Service]\nKillMode=process\nExecStart=/bin/sh -c '(trap \"\" TERM; exec tail -f /dev/null) & exec sleep 1d'\n"
-    c = start(servers, "service app { stop-timeout = 3s }", units={"app": unit})
-    wait_for(lambda: c.machine("alpha").pids("tail"), 10, "the child runs")
+    c = start(servers, "service first { }  service app { stop-timeout = 3s }", units={"first": first, "app": unit})
+    job, = wait_for(lambda: c.machine("alpha").pids("tail"), 10, "the job runs")
+    c.haven("restart", "web", "app")
+    c["alpha"].sh("touch /run/broken; systemctl kill -s KILL first")
+    wait_for(lambda: told(c["alpha"], "could not be restarted"), 15, "a restart that does not reach the second unit")
+    assert job in c.machine("alpha").pids("tail")
     c.haven("stop", "web", "--wait")
     assert not c.machine("alpha").pids("tail") and told(c["alpha"], "program-killed", "stop-timeout")
 

@@ -131,7 +131,9 @@ static bool is_in_start_scope(const struct resource_group *g, const struct resou
 bool group_resource_needs_stop(const struct resource *r, bool unknown)
 {
         switch (r->state) {
-        case RESOURCE_STOPPED: return unknown && r->stray && config_resource_is_independent(&r->config);
+        case RESOURCE_STOPPED:
+                return (unknown && r->stray && config_resource_is_independent(&r->config)) ||
+                       (r->has_spared_processes && !resource_restarts_in_place(r));
         case RESOURCE_UNKNOWN: return unknown || r->probe_failed;
         case RESOURCE_PROBING:
         case RESOURCE_STARTING:

@@ -244,6 +244,7 @@ static void reset_operation_state(struct service_resource *s)
         set_awaits_package(s, false);
         loop_timer_cancel(s->retry_timer);
         unit_processes_cancel(&s->processes);
+        s->r.has_spared_processes = false;
         s->command_sent = s->stopped_externally = s->external_job_seen = false;
         s->awaits_next_run = false;
         s->r.external_restart_end = INSTANT_LONG_AGO;
@@ -519,7 +520,8 @@ static void handle_unit_state_while_stopped(struct service_resource *s,
 {
         struct resource *r = &s->r;
         bool runs = !s->stuck && (is_unit_up(state) || !strcmp(state->active, "activating"));
-        bool has_leftovers = !s->stuck && is_unit_down(state) && s->processes.exist;
+        bool has_leftovers =
+                !s->stuck && is_unit_down(state) && s->processes.exist && !r->has_spared_processes;
 
         if (r->stray && !has_leftovers && (is_unit_down(state) || s->stuck))
                 resource_report(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.service.unit, state->active);

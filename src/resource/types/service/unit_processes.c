@@ -134,10 +134,30 @@ void unit_processes_check_daemon(struct service_resource *s)
                 conclude(s, c->is_forking || (c->is_oneshot && has_outlived_start));
 }
 
+/* With KillMode=process, a unit such as cron or containerd keeps its jobs through a restart. An init script has not
+ * chosen that mode, and the leftovers might be the cause of a hang, or of another failure soon after a restart. */
+static bool may_spare_leftovers(const struct service_resource *s)
+{
+        /* A unit that needed no stop command has gone down by itself. */
+        instant spared_at = s->processes.spared_at;
+        bool is_repeated =
+                !s->command_sent && spared_at.us &&
+                span_between(spared_at, instant_now()).us < span_multiply(s->r.config.start_timeout, 2).us;
+
+        return !is_repeated && !s->command.init_script[0] && !s->r.hung_checks &&
+               resource_restarts_in_place(&s->r);
+}
+
 void unit_processes_stop_leftovers(struct service_resource *s)
 {
         struct unit_processes *p = &s->processes;
 
+        if (may_spare_leftovers(s)) {
+                p->spared_at = instant_now();
+                s->r.has_spared_processes = true;
+                resource_report(&s->r, RESOURCE_EV_STOPPED, "%s", "");
+                return;
+        }
         if (p->terminate_at.us == 0)
                 p->terminate_at = instant_add(instant_now(), EXIT_GRACE);
         loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);

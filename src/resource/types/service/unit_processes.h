@@ -18,6 +18,7 @@ struct unit_processes {
         instant seen_at;       /* When the active unit was first seen with processes, or 0. */
         instant gone_at;       /* When it was then first seen without them, or 0. */
         struct action *status_action;
+        instant spared_at;    /* When a restart last spared the leftovers, or 0. */
         instant terminate_at; /* When the leftovers of this stop get SIGTERM; 0 before any were seen. */
 };
 
@@ -25,7 +26,7 @@ struct unit_processes {
 void unit_processes_update(struct service_resource *s, const struct systemd_unit_state *state);
 /* Reports the failure of a started resource whose daemon has vanished, possibly later. */
 void unit_processes_check_daemon(struct service_resource *s);
-/* Ends the processes that remain after systemd has stopped the unit. Called after each query until they are gone. */
+/* Ends the processes that remain after systemd has stopped the unit, or spares them in a restart. Called after each query until they are gone. */
 void unit_processes_stop_leftovers(struct service_resource *s);
 /* Cancels all waits, at the beginning of an operation and before the resource is freed. */
 void unit_processes_cancel(struct unit_processes *p);
