@@ -6,8 +6,6 @@
  * even if havend has died. Each lifetime update of the address compares the table with what it should contain. */
 #include "net/address/address.h"
 
-#include "base/cleanup.h"
-
 #include <errno.h>
 #include <linux/rtnetlink.h>
 #include <stdlib.h>
@@ -189,10 +187,9 @@ static void remove_unwanted_routes(struct address *a, const struct route_table *
                         netlink_route_remove(&a->manager->requests, &e->is);
 }
 
-int vip_outgoing_update(struct address *a, bool is_source)
+static int update_routes(struct address *a, struct route_table *t, bool is_source)
 {
-        auto_free struct route_table *t = calloc(1, sizeof(*t));
-        int error = t ? read_main_table(a->ip.family, t) : -ENOMEM;
+        int error = read_main_table(a->ip.family, t);
 
         if (error)
                 return error;
@@ -205,6 +202,15 @@ int vip_outgoing_update(struct address *a, bool is_source)
         remove_unwanted_routes(a, t, false);
         remove_unwanted_routes(a, t, true);
         return is_source ? want_routes(a, t, true) : 0;
+}
+
+int vip_outgoing_update(struct address *a, bool is_source)
+{
+        struct route_table *t = calloc(1, sizeof(*t));
+        int error = t ? update_routes(a, t, is_source) : -ENOMEM;
+
+        free(t);
+        return error;
 }
 
 void address_set_outgoing(struct address *a, struct address_outgoing outgoing)

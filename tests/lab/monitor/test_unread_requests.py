@@ -47,7 +47,8 @@ def test_suspended_servers_are_restarted(lab, servers):
     """nginx passes its check, and the name server has none. A one-shot unit has started that server."""
     nsd = write(lab, "nsd.conf", 'server:\n username: ""\n database: ""\n pidfile: /run/nsd.pid\n xfrdfile: ""\n xfrdir: /run\n'
                 "remote-control:\n control-enable: no\n")
-    c = servers(nodes=1, timing=NO_DEATH, units={"dns": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/sbin/nsd -c %s\n" % nsd},
+    c = servers(nodes=1, timing=NO_DEATH,
+                units={"dns": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/sbin/nsd -c %s\n" % nsd},
                 groups=["group web { nodes = alpha  service nginx { }  check tcp { address = 127.0.0.1  port = 80 } }\n",
                         "group dns { nodes = alpha  service dns { } }\n"])
     alpha = c["alpha"]
@@ -65,7 +66,8 @@ def test_only_hung_servers_are_restarted(lab, cluster):
     ports = {name: str(2000 + i) for i, name in enumerate(names)}
     server = write(lab, "server", SERVER)
     c = cluster(nodes=1, arbiter="none", service=None, timing=NO_DEATH, groups=[
-        'group %s { nodes = alpha  process app { command = "%s -I %s %s %s %s" } }\n' % (name, sys.executable, server, name[:3], port, name[4:])
+        'group %s { nodes = alpha  process app { command = "%s -I %s %s %s %s" } }\n' % (
+            name, sys.executable, server, name[:3], port, name[4:])
         for name, port in ports.items()])
     c.start()
     c.machine("alpha").serve("clients", sys.executable, "-I", write(lab, "clients", CLIENTS), *ports.values())

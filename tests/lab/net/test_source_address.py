@@ -63,7 +63,8 @@ def test_virtual_ip_is_the_source_of_outgoing_connections(lab, cluster):
                         "10.99.0.1": "src 10.77.1.1 ", "203.0.113.1": "src 10.77.0.111 ", "192.0.2.1": "mtu 1400"}.items():
         assert words in route(alpha, host)
     alpha.run("ip", "route", "replace", "default", "via", relay.address["front"])
-    wait_for(lambda: "via %s dev front src 10.77.0.111" % relay.address["front"] in route(alpha, "203.0.113.1"), 20, "the new gateway is used")
+    wait_for(lambda: "via %s dev front src 10.77.0.111" % relay.address["front"] in route(alpha, "203.0.113.1"), 20,
+             "the new gateway is used")
     assert "via 10.77.0.254" not in added_routes(alpha)
 
     c.haven("move", "web", "beta")
@@ -91,7 +92,8 @@ def test_check_warns_when_the_present_address_becomes_virtual(lab, cluster):
     c.start()
     assert not warns()
     c["alpha"].stop()
-    lab.batch(alpha.netns, ["address del 10.77.0.1/24 dev front", "address add 10.77.0.111/24 dev front", "address add 10.77.0.1/24 dev front"])
+    lab.batch(alpha.netns, ["address del 10.77.0.1/24 dev front", "address add 10.77.0.111/24 dev front",
+                            "address add 10.77.0.1/24 dev front"])
     assert warns()
     c.reconfigure(c.text.replace("111/24 {", "111/24 { source = yes"))
     assert not warns()

@@ -120,7 +120,8 @@ def test_units_without_a_daemon_stay_started(lab, servers, status):
              "vpn@": "[Unit]\nPartOf=vpn.service\n[Service]\nExecStart=/usr/bin/tail -f /dev/null\n",
              "echo.socket": "[Socket]\nListenStream=7\nAccept=yes\n", "echo@": "[Service]\nStandardInput=socket\nExecStart=/bin/echo hi\n"}
     names = ["rules", "warmup", "simple", "vpn", "echo.socket", "app"]
-    c = start(servers, "\n".join("service %s { }" % name for name in names), units=units, prepare=init_scripts(lab, "sleep 2 & true", status))
+    c = start(servers, "\n".join("service %s { }" % name for name in names), units=units,
+              prepare=init_scripts(lab, "sleep 2 & true", status))
     assert c["alpha"].sh("systemctl reload rules; cat </dev/tcp/127.0.0.1/7").stdout == "hi\n"
     wait_for(lambda: not c.machine("alpha").pids("sleep"), 30, "the jobs have ended")
     lasts(3)()
