@@ -98,6 +98,13 @@ struct resource_context {
         struct bgp_daemon *bgp_daemons;
         /* The cloud API accounts (net/cloud/account.h); NULL unless a virtual IP uses a cloud provider. */
         struct cloud_account *cloud_accounts;
+        struct {
+                char program[512]; /* "" if havend is not a systemd unit. */
+                struct action *start;
+                bool runs;
+        } sentinel;                            /* See sentinel.h. */
+        struct socket_monitor *socket_monitor; /* NULL until a program runs (hang/monitor.h). */
+        uint64_t last_run;
 };
 
 /* `message` is `text` preceded by the type and the name of the resource. */
@@ -219,6 +226,9 @@ struct resource {
         /* The started resource does not stay up, although something other than haven restarts it. It is shown as
          * failed, and haven adds no restarts of its own. */
         bool keeps_crashing;
+        unsigned crashes; /* How often it was restarted in that way since it last ran stably. */
+        /* The last stop was part of a restart, and has spared some processes. If the restart is given up, another stop follows. */
+        bool has_spared_processes;
         bool stray; /* The resource is running here but was started outside haven (RESOURCE_EV_STRAY). */
         /* The instance that was started outside haven cannot damage data, because it is a read-only mount. */
         bool stray_is_harmless;
@@ -238,8 +248,18 @@ struct resource {
         bool seen_running; /* The cached value of resource_was_seen_running(). */
         /* When the last restart or reload by an administrator ended; INSTANT_NEVER during one, 0 if there was none. */
         instant external_restart_end;
-        /* A bit for each check of the group that is down because this program is hung. */
+        /* A bit for each check of the group that is down because this program is hung, and bit CHECKS_MAX for its queue. */
         unsigned hung_checks;
+        /* What hang/monitor.c has seen since the last change of `state`. */
+        struct resource_sockets {
+                uint64_t run; /* Unique to that change. */
+                instant since;
+                bool has_listened;
+                char stall[128]; /* Describes a queue that does not drain, or is "". */
+                /* A UDP port whose replies to a virtual IP have another source, or 0. */
+                uint16_t misaddressed_port;
+                struct ip asked, replied_from;
+        } sockets;
         int64_t stop_began_us, stop_ended_us; /* See struct engine_resource_view. */
         enum resource_pause pause;            /* See resource_begin_pause(). */
         struct resource_retry retry;
@@ -330,6 +350,10 @@ bool resource_is_group_settled(const struct resource *r);
 bool resource_stop_stray_services(struct resource *r);
 /* Returns the resource's group in the current configuration, or NULL if a reload has removed the group. */
 const struct config_group *resource_find_group(const struct resource *r);
+/* Returns true if the resource is to start again on this node after its stop, with the same files. */
+bool resource_restarts_in_place(const struct resource *r);
+/* Returns true while a failure would undo the switchover that has started the resource. */
+bool resource_is_on_trial(const struct resource *r);
 /* Returns true if `node` is one of the nodes of the resource's group. */
 bool resource_is_allowed_on(const struct resource *r, int node);
 /* Builds the path RUN_DIR/KIND.GROUP.NAME, for state that must survive a restart of haven-core. Returns
