@@ -314,6 +314,17 @@ override *NoExecPaths=*.
 Any other such program raises *mirror-program-read-only*. Restart it, and preferably make it a resource of the group. If it must run on all
 nodes, list the parent directory in *ReadWritePaths=*, or bind-mount the parent with _rslave_.
 
+## Upgrading packages
+
+A package can ship files in a mirrored directory, or change it in a script. While dpkg runs on a replica, and for 5 s afterward, the hook
+_/etc/dpkg/dpkg.cfg.d/haven_ therefore has the directory covered with a writable overlay in memory. Everything that is written there is
+discarded, except in excluded directories. The mirrored files change when the package is upgraded on the active node. If a package ships
+files in the directory, upgrade or reinstall it once on that node.
+
+Replication continues below the overlay, but local programs might see older files, and *haven mirror* cannot verify or restore files on that
+node. If the node takes over, the overlay is removed at once, and the installation might have to be repeated. A program that has kept the
+overlay raises *mirror-program-read-only*. The overlay requires overlayfs, and is not used on a receiver.
+
 # EXCLUDED PATHS
 
 The patterns of the *exclude* setting follow the rules of *gitignore*(5), with the mirrored directory as the top level. Write each pattern

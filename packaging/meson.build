@@ -13,6 +13,10 @@ if get_option('prefix').startswith('/usr')
   install_data(configure_file(input: 'needrestart-hook.in', output: 'needrestart-hook',
                               configuration: {'sbindir': get_option('prefix') / get_option('sbindir')}),
                rename: 'havend.service', install_dir: '/etc/needrestart/restart.d', install_mode: 'rwxr-xr-x')
+  if 'haven-mirror' in helpers and fs.is_dir('/etc/dpkg/dpkg.cfg.d')
+    install_data(configure_file(input: 'dpkg-hook.in', output: 'dpkg-hook', configuration: {'libexecdir': libexecdir}),
+                 rename: 'haven', install_dir: '/etc/dpkg/dpkg.cfg.d')
+  endif
   # AppArmor's abstraction "base" lets mysqld load libraries from /usr/lib, but not from libexec or /usr/local.
   if 'haven-preload-mysql' in plugins
     shared_module('haven-preload-mysql', name_prefix: '',

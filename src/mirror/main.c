@@ -8,6 +8,7 @@
 #include "mirror/apply/in_place.h"
 #include "mirror/backlog.h"
 #include "mirror/fs/attributes.h"
+#include "mirror/fs/scratch.h"
 #include "mirror/integrity/checker.h"
 #include "mirror/net/keys.h"
 #include "mirror/net/listener.h"
@@ -324,6 +325,7 @@ static size_t receive_from_core(char *text, size_t size, int flags)
         while (n == -1 && errno == EINTR);
         if (n == 0 || (n == -1 && errno != EAGAIN)) {
                 patch_prepare_exit();
+                scratch_remove(mirror_main.settings.path);
                 if (mirror_main.mirror.tree.root != -1)
                         (void)write_protect_set(&mirror_main.mirror.tree, false);
                 /* Exit without waiting for the other threads; their unfinished work is abandoned. */
@@ -480,6 +482,8 @@ int main(int argc, char **argv)
         socklen_t size = sizeof(type);
 
         log_open("haven-mirror", true, LOG_LEVEL_INFO);
+        if (argc == 2 && strcmp(argv[1], "--dpkg-hook") == 0)
+                return scratch_hook_main();
         if (argc != 1 || getsockopt(MIRROR_IPC_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET)
                 return receiver_main(argc, argv);

@@ -10,7 +10,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'mirror', 'backlog.c', 'mirror.c', 'apply/apply.c', 'apply/in_place.c', 'apply/install.c',
     'apply/rename.c', 'apply/safety.c', 'apply/small_files.c',
     'apply/stage.c', 'apply/symlink_order.c', 'apply/sync.c', 'apply/transfer.c', 'fs/attributes.c',
-    'fs/entry.c', 'fs/id_map.c', 'fs/identity.c', 'fs/sparse.c', 'fs/stale_mounts.c',
+    'fs/entry.c', 'fs/id_map.c', 'fs/identity.c', 'fs/scratch.c', 'fs/sparse.c', 'fs/stale_mounts.c',
     'fs/tree.c', 'fs/tree_metadata.c', 'fs/write_protect.c', 'integrity/checker.c',
     'integrity/damage.c', 'integrity/repair.c',
     'manifest/hash.c',

@@ -8,6 +8,7 @@
 #include "cluster/replication/mirror_timeline.h"
 #include "mirror/apply/in_place.h"
 #include "mirror/backlog.h"
+#include "mirror/fs/scratch.h"
 #include "mirror/fs/stale_mounts.h"
 #include "mirror/fs/tree_metadata.h"
 #include "mirror/fs/write_protect.h"
@@ -87,6 +88,7 @@ static bool validate_tree_marker(void)
 
 static void close_tree(void)
 {
+        scratch_remove(mirror_main.settings.path);
         file_events_free(mirror_main.mirror.file_events);
         mirror_main.mirror.file_events = NULL;
         tree_close(&mirror_main.mirror.tree);
@@ -102,6 +104,7 @@ static bool try_open_tree(void)
                 return false;
         mirror_main.retry_open_at = mirror_now_ms() + RETRY_INTERVAL_MS;
         mirror_main.tree_state = MIRROR_TREE_UNKNOWN;
+        scratch_remove(mirror_main.settings.path);
         if (tree_open(mirror_main.settings.path, &m->tree, mirror_main.error_text) < 0)
                 return false;
         int error = tree_probe(m->tree.work_fd[WORK_DIR_STAGING]);
@@ -302,7 +305,9 @@ static void update_write_protection(void)
         bool on = wanted && write_protect_is_possible(t, exclude);
         int64_t now = mirror_now_ms();
 
-        if (t->root == -1 || mirror_main.running_role == MIRROR_GOAL_PRIMARY)
+        scratch_update(t, exclude, mirror_main.settings.run_dir,
+                       on && mirror_main.write_protected && t->root != -1);
+        if (t->root == -1 || mirror_main.running_role == MIRROR_GOAL_PRIMARY || scratch_is_active(t->path))
                 return;
         bool due = on != mirror_main.write_protected || now >= mirror_main.protect_check_at;
         bool search = on && (!mirror_main.write_protected || mirror_main.writer[0]);

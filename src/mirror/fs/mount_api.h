@@ -11,4 +11,6 @@
 #define open_tree(...)     ((int)syscall(SYS_open_tree, __VA_ARGS__))
 #define move_mount(...)    ((int)syscall(SYS_move_mount, __VA_ARGS__))
 #define mount_setattr(...) ((int)syscall(SYS_mount_setattr, __VA_ARGS__))
+#define fspick(...)        ((int)syscall(SYS_fspick, __VA_ARGS__))
+#define fsconfig(...)      ((int)syscall(SYS_fsconfig, __VA_ARGS__))
 #endif

@@ -9,6 +9,7 @@
 #include "base/system/mount_table.h"
 #include "base/system/proc.h"
 #include "base/text.h"
+#include "mirror/fs/scratch.h"
 #include "mirror/mirror.h"
 
 #include <dirent.h>
@@ -319,6 +320,32 @@ static bool has_detached_cwd(struct process_search *s, int pid)
         return s->cause[0];
 }
 
+static bool has_scratch_mount(int pid)
+{
+        struct mount_table t;
+        bool found = false;
+
+        if (mount_table_read(PATH_FORMAT("/proc/%d/mountinfo", pid), &t) < 0)
+                return false;
+        for (size_t i = 0; i < t.count; i++)
+                found |= scratch_is_mount_of(&t.entry[i], search_state.path);
+        mount_table_free(&t);
+        return found;
+}
+
+static bool keeps_scratch_layer(struct process_search *s, int pid, bool is_new)
+{
+        const char *cwd = PATH_FORMAT("/proc/%d/cwd", pid);
+        struct statx cached;
+
+        if ((is_new && has_scratch_mount(pid)) ||
+            (statx(AT_FDCWD, cwd, AT_STATX_DONT_SYNC, 0, &cached) == 0 &&
+             scratch_has_outlived(cwd, makedev(cached.stx_dev_major, cached.stx_dev_minor))))
+                text_copy(s->cause, sizeof(s->cause),
+                          "still uses the overlay of a package upgrade instead of the directory");
+        return s->cause[0];
+}
+
 static bool is_new_namespace(struct process_search *s, int pid)
 {
         struct stat st;
@@ -338,8 +365,9 @@ static void check_process_for_stale_mount(struct process_search *s, int pid)
         char name[32];
 
         s->cause[0] = '\0';
-        bool stranded =
-                (is_new_namespace(s, pid) && is_read_only_after_repair(s, pid)) || has_detached_cwd(s, pid);
+        bool is_new = is_new_namespace(s, pid);
+        bool stranded = keeps_scratch_layer(s, pid, is_new) ||
+                        (is_new && is_read_only_after_repair(s, pid)) || has_detached_cwd(s, pid);
         if (!stranded || search_state.cause[0])
                 return;
         (void)proc_read_name(pid, name, sizeof(name));

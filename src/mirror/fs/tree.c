@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "mirror/fs/attributes.h"
 #include "mirror/fs/private_mount.h"
+#include "mirror/fs/scratch.h"
 #include "mirror/lock.h"
 
 #include <dirent.h>
@@ -189,6 +190,11 @@ int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TR
                             strerror(-error));
                 return error;
         }
+        if (scratch_is_at(PATH_FORMAT("/proc/self/fd/%d", seen))) {
+                text_format(why, TREE_ERROR_SIZE,
+                            "cannot open %s while packages are being installed; try again afterward", path);
+                return -EBUSY;
+        }
         text_copy(t.path, sizeof(t.path), path);
         const char *name = strrchr(t.path, '/') + 1;
         error = open_root(&t, name, &st);
@@ -242,8 +248,9 @@ bool tree_has_work_area(const struct mirror_tree *t)
                     (i != WORK_DIR_QUARANTINE && is_open_to_others(t->work_fd[i], 022)))
                         return false;
         /* Another thread's tree_open() may have replaced the directories. */
-        return !is_open_to_others(own, 022) && (fstat(own, &part) == -1 || stat(t->work_path, &named) == -1 ||
-                                                tree_is_same_file(&part, &named));
+        return !is_open_to_others(own, 022) &&
+               (fstat(own, &part) == -1 || stat(t->work_path, &named) == -1 ||
+                tree_is_same_file(&part, &named) || scratch_is_active(t->path));
 }
 
 int tree_restore_work_area(const struct mirror_tree *t)
@@ -266,7 +273,8 @@ bool tree_is_available(const struct mirror_tree *t)
 {
         struct stat here, root;
 
-        return stat(t->path, &here) == 0 && fstat(t->root, &root) == 0 && tree_is_same_file(&here, &root);
+        return (stat(t->path, &here) == 0 && fstat(t->root, &root) == 0 && tree_is_same_file(&here, &root)) ||
+               scratch_is_active(t->path);
 }
 
 bool tree_is_replaced(const struct mirror_tree *t)

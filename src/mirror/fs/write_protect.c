@@ -123,6 +123,24 @@ static void remove_writable_mounts(const struct mirror_tree *t, const char *top)
         mount_table_free(&table);
 }
 
+bool write_protect_has_other_mounts(const struct mirror_tree *t)
+{
+        struct mount_table table;
+        char root[PATH_MAX];
+        bool found = false;
+
+        if (!realpath(t->path, root) || mount_table_read("/proc/self/mountinfo", &table) < 0)
+                return true;
+        for (size_t n = strlen(root), i = 0; i < table.count; i++) {
+                const char *point = table.entry[i].point;
+
+                found |= path_is_within(point, root) && point[n] &&
+                         !is_mounted_onto_itself(t, point + n + 1, point);
+        }
+        mount_table_free(&table);
+        return found;
+}
+
 int write_protect_set(const struct mirror_tree *t, bool on)
 {
         struct mount_attr change = {.attr_set = on ? MOUNT_ATTR_RDONLY : 0,

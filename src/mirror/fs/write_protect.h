@@ -28,6 +28,8 @@ void write_protect_exempt_excluded(const struct mirror_tree *t, const char *patt
 bool write_protect_begin_removal(const struct mirror_tree *t, const struct exclude_patterns *e,
                                  const char *path);
 void write_protect_end_removal(bool begun);
+/* Returns whether anything but the excluded directories is mounted in the tree, or might be. */
+bool write_protect_has_other_mounts(const struct mirror_tree *t);
 /* Finds a process that has a replicated file open for writing, which a read-only mount does not prevent.
  * Returns true with a message in `text`, or false if there is no such process. */
 bool write_protect_find_writer(const struct mirror_tree *t, const char *patterns,

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/net/vrf.h"
 #include "base/text.h"
+#include "mirror/fs/scratch.h"
 #include "mirror/integrity/repair.h"
 #include "mirror/net/listener.h"
 #include "mirror/trash/requests.h"
@@ -194,7 +195,7 @@ static const struct {
         {"deleted", trash_handle_list_request},     {"fetch-deleted", trash_handle_fetch_request},
         {"restore", trash_handle_restore_request},  {"restore-quarantined", trash_handle_restore_request},
         {"quarantined", trash_handle_list_request}, {"discard", trash_handle_discard_request},
-        {"replace", trash_handle_restore_request},
+        {"replace", trash_handle_restore_request},  {"scratch", scratch_handle_request},
 };
 
 request_operation_fn *request_find_operation(const char *name)
