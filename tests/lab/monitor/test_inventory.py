@@ -74,7 +74,8 @@ def test_local_units_are_found_by_connections_and_by_configuration(server):
     for name, address in {"cache": "('', 7001)", "search": "('', 7002)", "unused": "('', 7003)", "signer": "'/run/signer'"}.items():
         start_script(server, name, SOCKET % ("AF_UNIX" if "/" in address else "", "s.bind(%s); s.listen(); c = s.accept()" % address))
     server.sh("echo 'search = localhost:7002' >/etc/shop.conf")
-    start_script(server, "app", "cat /etc/shop.conf; exec 5<>/dev/tcp/127.0.0.1/7001; cd /run\n" + SOCKET % ("AF_UNIX", "s.connect('signer')"))
+    start_script(server, "app", "cat /etc/shop.conf; exec 5<>/dev/tcp/127.0.0.1/7001; cd /run\n" +
+                 SOCKET % ("AF_UNIX", "s.connect('signer')"))
     wait_for(lambda: "python3" in server.sh("ss -xp src /run/signer").stdout, 30, "the connection is accepted")
     assert inventory(server, "app")["units"] == {
         "cache.service": "port 7001", "search.service": "port 7002", "signer.service": "/run/signer"}
@@ -85,7 +86,7 @@ echo x | tee etc/shop/{main,other}.conf usr/local/share/shop/code
 """
 DEB = r"""mkdir -p DEBIAN /var/lib/ucf/cache; printf '/etc/shop/%s.conf\n' main other >DEBIAN/conffiles
 printf 'Package: shop\nVersion: 1:2.0-3\nArchitecture: all\n' >DEBIAN/control; dpkg-deb -b . ../shop.deb; dpkg -i ../shop.deb
-echo 'shop 	 /etc/shop.ini' >/var/lib/ucf/registry; echo x >/etc/shop.ini; md5sum /etc/shop.ini >/var/lib/ucf/hashfile"""
+printf 'shop \t /etc/shop.ini\n' >/var/lib/ucf/registry; echo x >/etc/shop.ini; md5sum /etc/shop.ini >/var/lib/ucf/hashfile"""
 RPM = r"""echo x >etc/shop.ini; export HOME=/var/tmp; mkdir -p /etc/rpm; echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros
 printf '%s\n' 'Name: shop' 'Epoch: 1' 'Version: 2.0' 'Release: 3' 'Summary: s' 'License: MIT' '%define _build_id_links none' \
     %description %install 'cp -a /var/tmp/p/. %{buildroot}' %files '%config /etc/shop*' '/usr/local/*/shop*' >../shop.spec

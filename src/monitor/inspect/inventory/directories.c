@@ -73,14 +73,17 @@ static bool is_written_by_program(const struct examination *x, const char *path,
         return has_root && is_new && (json_object_size(p->accounts) == 1 || !inspect_is_installed(path));
 }
 
+/* An empty file of the program's account is waiting for the next save. One of root is usually a package's marker. */
 static bool is_data_file(const struct examination *x, const char *path, const struct stat *st)
 {
         const json_t *open = json_object_get(x->program->open_files, path);
 
-        return S_ISREG(st->st_mode) &&
-               (open ? json_is_true(open)
-                     : st->st_size > 0 && !json_object_get(x->program->package_paths, path) &&
-                                is_written_by_program(x, path, st));
+        if (!S_ISREG(st->st_mode))
+                return false;
+        if (open)
+                return json_is_true(open);
+        return (st->st_size > 0 || inventory_has_user(x->program->accounts, st->st_uid)) &&
+               !json_object_get(x->program->package_paths, path) && is_written_by_program(x, path, st);
 }
 
 static bool is_state(const json_t *directories, const char *path)

@@ -49,13 +49,16 @@ void inventory_read_places(struct inspection *in)
         const char *path;
         json_t *group;
 
+        (void)mount_table_read("/proc/self/mountinfo", &table);
         in->replicated = json_object();
         json_object_foreach(json_object_get(in->request, "replicated"), path, group)
         {
-                json_object_set(in->replicated, realpath(path, real) ? real : path, group);
+                /* A mounted file system might hang. */
+                json_object_set(in->replicated,
+                                !mount_find_by_path(&table, path) && realpath(path, real) ? real : path,
+                                group);
         }
         in->foreign = json_object();
-        (void)mount_table_read("/proc/self/mountinfo", &table);
         for (const struct mount_entry *e = table.entry; e && e < table.entry + table.count; e++)
                 if (is_foreign(in, e))
                         json_object_set_new(in->foreign, e->point, json_true());
