@@ -16,7 +16,7 @@ config_check = declare_dependency(link_with: config_check_lib, include_directori
 
 resource_table_source = files('resource_table.c')
 config_lib = static_library(
-  'config', resource_table_source, resource_settings_sources, 'cluster_settings.c', 'config.c', 'fence_agents.c', 'links.c',
+  'config', resource_table_source, resource_settings_sources, 'alert.c', 'cluster_settings.c', 'config.c', 'fence_agents.c', 'links.c',
   'node_attributes.c', 'node_overrides.c', 'resource_section.c', 'resource_type.c', 'same.c', 'unfence.c', 'witness_config.c',
   'build/build.c', 'build/director.c', 'build/settings.c', 'build/watch.c', 'output/diff.c', 'output/digest.c', 'output/print.c',
   'output/secret.c', 'parser/parser.c', 'parser/scanner.c', 'parser/source_file.c', 'parser/spelling.c', 'resource/cloud_provider.c',
@@ -25,7 +25,7 @@ config_lib = static_library(
   'validate/constraints.c', 'validate/fence_targets.c', 'validate/links.c', 'validate/validate.c', 'validate/watch.c',
   'validate/resource/address.c', 'validate/resource/cloud_provider.c', 'validate/resource/director.c', 'validate/resource/filesystem.c',
   'validate/resource/gluster.c', 'validate/resource/mirror.c', 'validate/resource/replication.c',
-  'value/address.c', 'value/group.c', 'value/cluster.c', 'value/period.c', 'value/template.c', 'value/watch.c',
+  'value/address.c', 'value/group.c', 'value/cluster.c', 'value/json_syntax.c', 'value/period.c', 'value/template.c', 'value/watch.c',
   include_directories: inc,
   c_args: [optimize_sanitized, curl.version().version_compare('<7.87') or curl.version().version_compare('>=8.6') ? ['-DCURL_BEGINS_TLS_IN_LDAP'] : []],
   dependencies: [base, cluster, config_check])

@@ -61,7 +61,8 @@ void alert_queue_reload(struct alert_queue *queue, const struct config *config, 
  * is NULL, a unique one is generated. */
 void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const char *kind, const char *subject,
                      const char *text, const char *id);
-/* Like alert_queue_add(), but takes a prepared notification. Sets its alert, node and time. */
+/* Like alert_queue_add(), but takes a prepared notification. Sets its alert, its time and, if that is
+ * empty, its node. */
 void alert_queue_put(struct alert_queue *queue, int alert, struct notification n, const char *id);
 /* Returns true if the alert's `for` setting selects `subject`. */
 bool alert_matches_subject(const struct config_alert *a, const char *subject);
@@ -89,7 +90,8 @@ void alert_queue_get_status(const struct alert_queue *queue, struct alert_queue_
 /* Reports problems to `to` if notifications cannot be delivered, were dropped recently, or are delayed by the
  * rate limit. */
 void alert_queue_report_problems(const struct alert_queue *queue, const struct problem_sink *to);
-/* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts. */
+/* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts, and also ends the
+ * waits that receivers have requested. */
 void alert_queue_retry_now(struct alert_queue *queue, const char *alert);
 /* Sets the delay before the first retry of a failed delivery. The default is 1 s. */
 void alert_queue_set_retry_delay(struct alert_queue *queue, span first);
