@@ -18,6 +18,7 @@
  *   same      likewise, the groups that have the setting `same`, including those that run everywhere
  *   runs_cron whether cron is a service of a group
  *   replicated {PATH: group, or ""} of the paths that survive a failover; see request.c
+ *   volumes   by group: the name of its volume, or whether it could have one
  *   may_mount whether a resource might mount a file system at another path
  *   answers, memory  those members of the previous reply
  * A program is {object, unit} for a service, {object, cgroup, argv, environment, user} for a process, and

@@ -6,6 +6,7 @@
 #include "base/problem/problem.h"
 #include "base/text.h"
 #include "config/resource_type.h"
+#include "resource/types/volume/settings.h"
 
 json_t *inspect_request_strings(char *const *list)
 {
@@ -52,23 +53,38 @@ static void add_replicated_paths(json_t *paths, const struct config_group *g)
                         json_object_set_new(paths, r->name, json_string(g->name));
                 else if (config_mount_point(r, point))
                         json_object_set_new(paths, point, json_string(g->name));
+                for (char *const *path = config_volume_paths(r); *path; path++)
+                        json_object_set_new(paths, *path, json_string(g->name));
                 if (r->kind == RESOURCE_GLUSTER && r->gluster.brick[0])
                         json_object_set_new(paths, r->gluster.brick, json_string(""));
         }
 }
 
+/* Returns the name of the group's volume, or else whether the configuration would allow one. */
+static json_t *describe_volume(const struct config *c, const struct config_group *g)
+{
+        const struct config_resource *r = config_replicated_resource(g);
+
+        if (r && r->kind == RESOURCE_VOLUME)
+                return json_string(r->name);
+        return json_boolean(!r && g->node_count == 2 && g->exclusive != EXCLUSIVE_DATA &&
+                            !config_risks_split_brain(c));
+}
+
 void inspect_request_add_storage(json_t *request, const struct config *c)
 {
-        json_t *paths = json_object();
+        json_t *paths = json_object(), *volumes = json_object();
         bool may_mount = false;
 
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
                 add_replicated_paths(paths, g);
+                json_object_set_new(volumes, g->name, describe_volume(c, g));
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
                         may_mount |=
                                 r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_OCF ||
                                 (r->kind == RESOURCE_SERVICE && text_ends_with(r->service.unit, ".mount"));
         }
         json_object_set_new(request, "replicated", paths);
+        json_object_set_new(request, "volumes", volumes);
         json_object_set_new(request, "may_mount", json_boolean(may_mount));
 }

@@ -70,6 +70,30 @@ def test_state_of_root_is_found_by_its_writes(server):
     assert "cannot load the unit absent.service" in server.sh(INSPECT + " --inventory absent", check=False).stderr
 
 
+def test_numbered_journals_are_state_although_they_are_named_like_logs(server):
+    start_script(server, "app", "cd /var; mkdir -p lib/{store,broker-logs/topic,daily} cache/index\n"
+                 "exec 5>lib/store/000003.log 6>lib/broker-logs/topic/0000.log 7>lib/daily/20270103.log 8>cache/index/000003.log")
+    assert state(inventory(server, "app")) == {"/var/lib/store", "/var/lib/broker-logs"}
+
+
+def test_check_recommends_a_volume_where_one_can_work(server):
+    start_script(server, "app", "echo x >/var/lib/app/x", "User=app")
+    server.sh("mount -t tmpfs none /sys/module; mkdir -p /sys/module/drbd /etc/haven; rm -f /run/systemd/container; haven keygen")
+
+    def check(*lines, arbiter="witness { address = 10.77.0.9 }"):
+        server.write("/etc/haven/haven.conf", "cluster lab { }\nnode alpha { address = 10.77.0.1 }\nnode beta { address = 10.77.0.2 }\n"
+                     "arbiter %s\n%s" % (arbiter, group("app", *lines, "service app { }")))
+        return server.sh("haven check").stderr
+
+    volume, mirror = "volume app { paths = {/var/lib/app} }", "mirror /var/lib/app { }"
+    for lines, advice in (([], volume), (["mirror /var/www { }"], volume), (["mariadb main { data = /var/lib/mysql }"], mirror)):
+        assert advice in check(*lines) and "nothing replicates" not in check(*lines, advice)
+    assert "add /var/lib/app to the 'paths' of volume files" in check("volume files { paths = {/var/www} }")
+    assert mirror in check(arbiter="none { }")
+    server.sh("touch /run/systemd/container")
+    assert mirror in check()
+
+
 def test_local_units_are_found_by_connections_and_by_configuration(server):
     for name, address in {"cache": "('', 7001)", "search": "('', 7002)", "unused": "('', 7003)", "signer": "'/run/signer'"}.items():
         start_script(server, name, SOCKET % ("AF_UNIX" if "/" in address else "", "s.bind(%s); s.listen(); c = s.accept()" % address))

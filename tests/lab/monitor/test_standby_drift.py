@@ -219,6 +219,32 @@ def test_backups_other_instances_and_unrelated_packages_are_not_reported(servers
     assert "app.conf.bak" in c["alpha"].haven("copy", "--dry-run").stdout
 
 
+NEEDS = r"""useradd -M app; groupadd secrets; usermod -aG secrets app; echo 10.77.0.25 relay.invalid >>/etc/hosts
+cd /etc/app; printf 'host = relay.invalid\ncache = localhost:7001\n' >>one/app.conf; install -g secrets -m 640 /etc/users one/secret
+install -d -o app /var/cache/pages; mkdir -p /usr/local/share/app/plugins/cart; cd /var/lib/dpkg
+echo /usr/local/share/app/plugins >>info/app.list; echo x >/usr/local/bin/parser; md5sum /usr/local/bin/parser >info/parser.md5sums
+systemctl start cache"""
+
+
+def test_access_plugins_hosts_and_local_units_are_compared(servers):
+    units = {"app@": SLEEPER + "User=app\n", "cache": "[Service]\nExecStart=/usr/bin/python3 -m http.server 7001\n", "cron": SLEEPER}
+    c = servers(units=units, prepare=APPLICATION + NEEDS, timing=CALM, groups=[group("app", "same = {/etc/nginx}", "service app@one { }")])
+    c.start(timeout=120)
+    wait_healthy(c)
+    check_reported(c, [
+        ("gpasswd -d app secrets", "service-file-differs", "file /etc/app/one/secret", "the user app of service app@one can read"),
+        ("chown root /var/cache/pages", "service-file-differs", "file /var/cache/pages", "can write"),
+        ("rmdir /usr/local/share/app/plugins/cart", "service-file-differs", "file /usr/local/share/app/plugins/cart", "plugin"),
+        (": >/usr/local/bin/parser", "package-missing", "package parser", "/usr/local/bin/parser"),
+        (REMOVE.replace("config-files", "half-configured") % "framework", "package-incomplete", "package framework", "half-configured"),
+        ("sed -i /relay/d /etc/hosts", "backend-unreachable", "server relay.invalid", "/etc/hosts"),
+        ("systemctl stop cache", "service-dependency-stopped", "unit cache.service", "port 7001"),
+        ("true", "backend-unreachable", "server localhost:7001", "no server answers"),
+        ("echo >>/etc/nginx/proxy_params", "same-path-differs", "path /etc/nginx", "/etc/nginx/proxy_params differs"),
+    ])
+    assert len(c["alpha"].status()["problems"]) == 9
+
+
 def test_a_wrong_clock_is_reported(cluster):
     c = cluster(timing=CALM)
     clock = c.machine("beta").directory + "/wallclock"

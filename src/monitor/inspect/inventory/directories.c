@@ -197,13 +197,30 @@ static void add_directory(struct examination x, const char *name)
 
 /* NOLINTEND(misc-no-recursion) */
 
+/* A store can keep its journals in a directory that is named like one for logs. Returns whether the file is such a journal. */
+static bool add_journal_directory(const struct examination *x, const char *file)
+{
+        char path[PATH_MAX];
+
+        if (x->evidence != EVIDENCE_OPEN || !inventory_is_journal_name(basename(file)) ||
+            path_is_within(file, "/var/log"))
+                return false;
+        text_copy(path, sizeof(path), file);
+        for (char *slash; (slash = strrchr(path, '/')); *slash = '\0')
+                if (inventory_is_transient_name(slash + 1) && strstr(slash, "log") &&
+                    !inventory_is_transient(PATH_FORMAT("%.*s", (int)(slash - path), path)))
+                        return record(x, path, "state");
+        return false;
+}
+
 /* Adds the directory of a file that the program writes. A file in a directory of the machine stands for itself. */
 static void add_file(const struct examination *x, const char *file)
 {
         const char *parent = PATH_FORMAT("%.*s", (int)(strrchr(file, '/') - file), file);
         struct stat st;
 
-        if (!inventory_is_local(x->in, file) || stat(file, &st) == -1 || !S_ISREG(st.st_mode))
+        if (!inventory_is_local(x->in, file) || stat(file, &st) == -1 || !S_ISREG(st.st_mode) ||
+            add_journal_directory(x, file))
                 return;
         bool is_data = !inventory_is_transient(file) && is_data_file(x, file, &st);
         if (is_data && inventory_is_system_directory(parent))

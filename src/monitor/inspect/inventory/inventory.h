@@ -39,6 +39,7 @@ bool inventory_is_local(const struct inspection *in, const char *path);
 bool inventory_is_transient_name(const char *name);
 /* Does the same for all components of a path. */
 bool inventory_is_transient(const char *path);
+bool inventory_is_journal_name(const char *name);
 /* Returns whether the directory belongs to the machine, like /var/lib, so that it cannot be a service's state. */
 bool inventory_is_system_directory(const char *path);
 

@@ -78,12 +78,20 @@ bool inventory_is_local(const struct inspection *in, const char *path)
                !inventory_find_enclosing(in->foreign, path);
 }
 
+/* Stores number their journals, as in "000003.log". A log is named by a date or a word. */
+bool inventory_is_journal_name(const char *name)
+{
+        return text_starts_with(name, "00") && strcmp(name + strspn(name, "0123456789"), ".log") == 0;
+}
+
 /* The last word decides, as in "cache", "proxy_temp" and "error.log.2.gz", but not in "blog" or "log-archive". */
 bool inventory_is_transient_name(const char *name)
 {
         char words[NAME_MAX + 1], *rest;
         const char *last = name;
 
+        if (inventory_is_journal_name(name))
+                return false;
         text_copy(words, sizeof(words), name);
         for (char *c = words; *c; c++)
                 *c = (char)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c);

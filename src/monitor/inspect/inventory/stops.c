@@ -58,10 +58,8 @@ static bool has_journal(const struct program *p, const char *directory)
 
         json_object_foreach(p->open_files, path, is_data)
         {
-                const char *name = basename(path);
-                /* A journal can be named like a log, but then has a number for its name. */
                 if (json_is_true(is_data) && path_is_within(path, directory) &&
-                    (!inventory_is_transient_name(name) || strspn(name, "0123456789") > 0))
+                    !inventory_is_transient_name(basename(path)))
                         return true;
         }
         return false;
