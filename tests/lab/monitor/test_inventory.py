@@ -70,11 +70,36 @@ def test_state_of_root_is_found_by_its_writes(server):
     assert "cannot load the unit absent.service" in server.sh(INSPECT + " --inventory absent", check=False).stderr
 
 
+def test_numbered_journals_are_state_although_they_are_named_like_logs(server):
+    start_script(server, "app", "cd /var; mkdir -p lib/{store,broker-logs/topic,daily} cache/index\n"
+                 "exec 5>lib/store/000003.log 6>lib/broker-logs/topic/0000.log 7>lib/daily/20270103.log 8>cache/index/000003.log")
+    assert state(inventory(server, "app")) == {"/var/lib/store", "/var/lib/broker-logs"}
+
+
+def test_check_recommends_a_volume_where_one_can_work(server):
+    start_script(server, "app", "echo x >/var/lib/app/x", "User=app")
+    server.sh("mount -t tmpfs none /sys/module; mkdir -p /sys/module/drbd /etc/haven; rm -f /run/systemd/container; haven keygen")
+
+    def check(*lines, arbiter="witness { address = 10.77.0.9 }"):
+        server.write("/etc/haven/haven.conf", "cluster lab { }\nnode alpha { address = 10.77.0.1 }\nnode beta { address = 10.77.0.2 }\n"
+                     "arbiter %s\n%s" % (arbiter, group("app", *lines, "service app { }")))
+        return server.sh("haven check").stderr
+
+    volume, mirror = "volume app { paths = {/var/lib/app} }", "mirror /var/lib/app { }"
+    for lines, advice in (([], volume), (["mirror /var/www { }"], volume), (["mariadb main { data = /var/lib/mysql }"], mirror)):
+        assert advice in check(*lines) and "nothing replicates" not in check(*lines, advice)
+    assert "add /var/lib/app to the 'paths' of volume files" in check("volume files { paths = {/var/www} }")
+    assert mirror in check(arbiter="none { }")
+    server.sh("touch /run/systemd/container")
+    assert mirror in check()
+
+
 def test_local_units_are_found_by_connections_and_by_configuration(server):
     for name, address in {"cache": "('', 7001)", "search": "('', 7002)", "unused": "('', 7003)", "signer": "'/run/signer'"}.items():
         start_script(server, name, SOCKET % ("AF_UNIX" if "/" in address else "", "s.bind(%s); s.listen(); c = s.accept()" % address))
     server.sh("echo 'search = localhost:7002' >/etc/shop.conf")
-    start_script(server, "app", "cat /etc/shop.conf; exec 5<>/dev/tcp/127.0.0.1/7001; cd /run\n" + SOCKET % ("AF_UNIX", "s.connect('signer')"))
+    start_script(server, "app", "cat /etc/shop.conf; exec 5<>/dev/tcp/127.0.0.1/7001; cd /run\n" +
+                 SOCKET % ("AF_UNIX", "s.connect('signer')"))
     wait_for(lambda: "python3" in server.sh("ss -xp src /run/signer").stdout, 30, "the connection is accepted")
     assert inventory(server, "app")["units"] == {
         "cache.service": "port 7001", "search.service": "port 7002", "signer.service": "/run/signer"}
@@ -85,7 +110,7 @@ echo x | tee etc/shop/{main,other}.conf usr/local/share/shop/code
 """
 DEB = r"""mkdir -p DEBIAN /var/lib/ucf/cache; printf '/etc/shop/%s.conf\n' main other >DEBIAN/conffiles
 printf 'Package: shop\nVersion: 1:2.0-3\nArchitecture: all\n' >DEBIAN/control; dpkg-deb -b . ../shop.deb; dpkg -i ../shop.deb
-echo 'shop 	 /etc/shop.ini' >/var/lib/ucf/registry; echo x >/etc/shop.ini; md5sum /etc/shop.ini >/var/lib/ucf/hashfile"""
+printf 'shop \t /etc/shop.ini\n' >/var/lib/ucf/registry; echo x >/etc/shop.ini; md5sum /etc/shop.ini >/var/lib/ucf/hashfile"""
 RPM = r"""echo x >etc/shop.ini; export HOME=/var/tmp; mkdir -p /etc/rpm; echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros
 printf '%s\n' 'Name: shop' 'Epoch: 1' 'Version: 2.0' 'Release: 3' 'Summary: s' 'License: MIT' '%define _build_id_links none' \
     %description %install 'cp -a /var/tmp/p/. %{buildroot}' %files '%config /etc/shop*' '/usr/local/*/shop*' >../shop.spec
