@@ -54,6 +54,9 @@ static void append_options(struct output_buffer *f, const struct drbd_resource_f
                          "        connect-int 2;\n"
                          "        timeout 20;\n"
                          "        cram-hmac-alg sha1;\n");
+        /* A small machine that is writing heavily misses the default of 0.5 s. */
+        if (d->is_volume)
+                append_format(f, "        ping-timeout 20;\n");
         append_format(f, "        shared-secret \"%s\";\n", d->secret);
         append_format(f, "        after-sb-0pri disconnect;\n"
                          "        after-sb-1pri disconnect;\n"

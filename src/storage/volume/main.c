@@ -94,6 +94,7 @@ static void check_as_standby(const struct volume *v)
         owners_compare(agent_get_parameter("VOLUME_PEER_OWNERS"));
         if (getenv("VOLUME_PEER_PATHS"))
                 catalog_follow(v, agent_get_parameter("VOLUME_PEER_PATHS"));
+        volume_print_fact("mountable", "1");
         health_check_host(v);
         store_grow(v);
 }

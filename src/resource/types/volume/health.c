@@ -22,6 +22,7 @@ static void on_checked(struct volume_resource *v, int status, const char *output
         }
         v->own.size = volume_read_number(output, "size", v->own.size);
         (void)volume_read_fact(output, "owners", v->own.owners, sizeof(v->own.owners));
+        v->is_mountable = volume_read_number(output, "mountable", v->own.is_mounted);
         if (status == AGENT_NOT_RUNNING)
                 volume_fail(v, v->check.error);
 }
@@ -88,7 +89,9 @@ void volume_report_problems(struct resource *r, const struct problem_sink *to)
                 return;
         if (find_error(v))
                 problem_raise(to, &problem_volume_failing, "%s", find_error(v))->severity =
-                        v->store.error[0] ? SEVERITY_REDUNDANCY_LOST : SEVERITY_WARNING;
+                        v->store.error[0] || (v->check.error[0] && !v->is_mountable)
+                                ? SEVERITY_REDUNDANCY_LOST
+                                : SEVERITY_WARNING;
         else if (volume_awaits_choice(v) && v->view.status.data == DATA_REPLICA_UNVERIFIED)
                 problem_set_remedy(
                         problem_raise(

@@ -76,6 +76,7 @@ struct volume_resource {
         unsigned outgoing; /* The number of paths that the volume holds, and that are no longer configured. */
         span switch_delay; /* Grows with each failed switch, because each one interrupts the services. */
         instant copy_due;
+        bool is_mountable; /* The last check on the standby has found no obstacle at the paths. */
         char transfer_error[PROBLEM_TEXT_SIZE];
         char finding[VOLUME_FINDINGS][PROBLEM_TEXT_SIZE]; /* The problems that the last check has found. */
 };
