@@ -213,6 +213,7 @@ struct resource {
         bool probe;
         bool cut_off;    /* Clients cannot reach this virtual IP on this node. */
         bool ineligible; /* RESOURCE_EV_INELIGIBLE was reported, and no RESOURCE_EV_ELIGIBLE since. */
+        char ineligible_message[RESOURCE_MESSAGE_SIZE];
         /* RESOURCE_EV_PREFERENCE_LOWERED was reported, and no RESOURCE_EV_PREFERENCE_RESTORED since. */
         bool less_preferred;
         /* The started resource does not stay up, although something other than haven restarts it. It is shown as
@@ -239,7 +240,8 @@ struct resource {
         instant external_restart_end;
         /* A bit for each check of the group that is down because this program is hung. */
         unsigned hung_checks;
-        enum resource_pause pause; /* See resource_begin_pause(). */
+        int64_t stop_began_us, stop_ended_us; /* See struct engine_resource_view. */
+        enum resource_pause pause;            /* See resource_begin_pause(). */
         struct resource_retry retry;
         struct loop_timer *timer;
         resource_event_fn *on_event;
