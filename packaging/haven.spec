@@ -118,6 +118,13 @@ if [ "$1" -eq 0 ] && [ -e /run/haven/detached ]; then
     echo "cannot remove haven: this node is detached, and its groups are still running; run 'systemctl start havend', then try again" >&2
     exit 1
 fi
+# Without haven, the directories of a volume would be empty.
+for marker in /var/lib/haven-data/*/volume-in-use; do
+    if [ "$1" -eq 0 ] && [ -e "$marker" ]; then
+        echo "cannot remove haven: a volume holds data; empty it as haven-volume(5) describes, or delete $marker if this node no longer needs the data" >&2
+        exit 1
+    fi
+done
 %systemd_preun havend.service
 if [ "$1" -eq 0 ]; then
     %{_libexecdir}/haven/haven-standalone

@@ -104,3 +104,13 @@ def test_make_help_lists_every_target_that_is_not_internal():
     targets = set(re.findall(r"(?m)^([a-z][a-z-]*):", (ROOT / "Makefile").read_text(encoding="utf-8")))
     assert targets - set(re.findall(r"(?m)^  (\S+)", listed)) == {
         "with-tests", "configure-clang", "configure-release", "configure-tests", "deps-lint"}
+
+
+def test_removal_is_refused_while_a_volume_holds_data(tmp_path):
+    (tmp_path / "var/lib/haven-data/shop.app").mkdir(parents=True)
+    (tmp_path / "var/lib/haven-data/shop.app/volume-in-use").touch()
+    environment = dict(os.environ, DESTDIR=str(tmp_path), DPKG_ROOT=str(tmp_path))
+    subprocess.run(["sh", ROOT / "debian/haven.prerm", "upgrade", "2"], env=environment, check=True)
+    for command in ["sh", ROOT / "debian/haven.prerm", "remove"], [ROOT / "packaging/uninstall", tmp_path]:
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        assert done.returncode == 1 and "a volume holds data" in done.stderr
