@@ -49,13 +49,16 @@ void inventory_read_places(struct inspection *in)
         const char *path;
         json_t *group;
 
+        (void)mount_table_read("/proc/self/mountinfo", &table);
         in->replicated = json_object();
         json_object_foreach(json_object_get(in->request, "replicated"), path, group)
         {
-                json_object_set(in->replicated, realpath(path, real) ? real : path, group);
+                /* A mounted file system might hang. */
+                json_object_set(in->replicated,
+                                !mount_find_by_path(&table, path) && realpath(path, real) ? real : path,
+                                group);
         }
         in->foreign = json_object();
-        (void)mount_table_read("/proc/self/mountinfo", &table);
         for (const struct mount_entry *e = table.entry; e && e < table.entry + table.count; e++)
                 if (is_foreign(in, e))
                         json_object_set_new(in->foreign, e->point, json_true());
@@ -75,12 +78,20 @@ bool inventory_is_local(const struct inspection *in, const char *path)
                !inventory_find_enclosing(in->foreign, path);
 }
 
+/* Stores number their journals, as in "000003.log". A log is named by a date or a word. */
+bool inventory_is_journal_name(const char *name)
+{
+        return text_starts_with(name, "00") && strcmp(name + strspn(name, "0123456789"), ".log") == 0;
+}
+
 /* The last word decides, as in "cache", "proxy_temp" and "error.log.2.gz", but not in "blog" or "log-archive". */
 bool inventory_is_transient_name(const char *name)
 {
         char words[NAME_MAX + 1], *rest;
         const char *last = name;
 
+        if (inventory_is_journal_name(name))
+                return false;
         text_copy(words, sizeof(words), name);
         for (char *c = words; *c; c++)
                 *c = (char)(*c >= 'A' && *c <= 'Z' ? *c - 'A' + 'a' : *c);
