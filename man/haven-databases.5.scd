@@ -371,9 +371,11 @@ _environment_. The unit may be enabled or disabled. Tested with Debian 12's and 
 	and *systemctl status* of the server's unit shows the reason.
 
 *systemctl stop*
-	A primary switches over first. If no switchover has begun after 5 seconds, the primary stops in place, and the rest of its group keeps
-	running. The server stays stopped until *systemctl start*, or until the group or havend is stopped and started. If a package manager is
-	running at the time of the stop, haven starts the server 5 seconds after that program has exited.
+	A primary serves for up to 60 seconds while a synchronous replica lags, and then switches over. It does not wait for failover slots. If no
+	switchover has begun after 5 seconds, the primary stops in place, and the rest of its group keeps running.
+
+	The server stays stopped until *systemctl start*, or until the group or havend is stopped and started. If a package manager is running
+	at the time of the stop, haven starts the server 5 seconds after that program has exited.
 
 As without haven, Debian's _postgresql.service_ neither waits until its instances have stopped nor fails if they cannot start.
 

@@ -196,18 +196,18 @@ static void initialize_process(const char *engine)
         switch_to_user(context.settings.user, engine);
         data_unit_load_environment();
         umask(077);
+        int r = data_target_load(&context);
+        if (r != 0)
+                exit_with_error("cannot read the file replay-target beside %s: %s", context.settings.memory,
+                                data_error_text(-r));
         load_engine(engine);
-        int r = data_state_load(&context.settings, &context.persistent);
+        r = data_state_load(&context.settings, &context.persistent);
         if (r != 0)
                 exit_with_error(
                         "cannot load the replication state from %s: %s", context.settings.memory,
                         r == -EBADMSG
                                 ? "the file is damaged, or belongs to another node or group. If another node is the primary, move the file away so that this node can rejoin as a replica"
                                 : data_error_text(-r));
-        r = data_target_load(&context);
-        if (r != 0)
-                exit_with_error("cannot read the file replay-target beside %s: %s", context.settings.memory,
-                                data_error_text(-r));
         /* Rewrite the state file, because files from earlier releases do not record the data directory. */
         if (data_state_node_ever_had_data(&context.persistent))
                 (void)data_state_save(&context.settings, &context.persistent);

@@ -36,8 +36,8 @@ enum data_operation_state {
 struct data_operation_request {
         uint32_t id; /* Identifier of the request; never 0. */
         enum data_operation operation;
-        uint32_t
-                seconds; /* Maximum duration of a pause; 0 means unlimited. For a replay, its target in Unix time. */
+        /* Maximum duration of a pause; 0 means unlimited. For a replay, its target in Unix time. */
+        uint32_t seconds;
         bool accept_loss;
         bool asynchronous, delayed; /* How the replica on this node is configured. */
         /* Deadline in ms of CLOCK_BOOTTIME. After the deadline, the caller has given up and the call is

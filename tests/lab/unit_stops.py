@@ -4,6 +4,7 @@ As a program, `unit_stops.py ENGINE HOST USER` commits a row on each of five con
 databases.Writer, it ignores warnings, as applications do."""
 import contextlib
 import os
+import random
 import subprocess
 import sys
 import threading
@@ -54,7 +55,8 @@ def signals_delayed(pid):
 
 def commit(engine, connection):
     try:
-        connection.cursor().execute("insert into %shaven_rows values (-1)" % ("" if engine.port == 5432 else "haven_rows."))
+        number = -random.randrange(2, 1 << 31)  # A failed commit can take effect if the same primary returns.
+        connection.cursor().execute("insert into %shaven_rows values (%d)" % ("" if engine.port == 5432 else "haven_rows.", number))
         connection.commit()
         os.write(1, b"committed\n")
     except engine.errors:

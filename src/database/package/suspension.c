@@ -8,9 +8,12 @@
 /* A primary that is to stop keeps serving for this long if the cluster does not begin a switchover. A replica may be about
  * to become synchronous. */
 #define SWITCHOVER_WAIT_MS 5000
+/* As in any switchover, the primary first serves until its replicas lag by at most this much (catch_up.h). */
+#define LAG_MAX_S   2
+#define CATCH_UP_MS 60000
 
 static struct {
-        uint64_t serves_until;
+        uint64_t catch_up_until, serves_until;
         uint64_t start_deadline;
         bool has_failed; /* The suspended primary has failed to start. */
 } progress;
@@ -40,12 +43,24 @@ static void update_suspension(struct data_context *d)
                 end_epoch(d, "it was started outside its unit");
 }
 
+static bool awaits_lagging_replica(const struct data_context *d, uint64_t now)
+{
+        bool lags = false;
+
+        for (uint64_t left = d->observed.waits; left != 0; left &= left - 1)
+                lags |= d->observed.replica[__builtin_ctzll(left)].behind_seconds > LAG_MAX_S;
+        if (d->hold == DATA_HOLD_NONE)
+                progress.catch_up_until = now + CATCH_UP_MS;
+        return lags && !d->previous.out_of_service && now < progress.catch_up_until;
+}
+
 void data_suspension_inspect(struct data_context *d)
 {
         uint64_t now = data_now_ms();
 
         update_suspension(d);
-        if (d->hold == DATA_HOLD_NONE || d->desired.moving)
+        bool leaves = !awaits_lagging_replica(d, now) && d->hold != DATA_HOLD_NONE;
+        if (!leaves || d->desired.moving)
                 progress.serves_until = now + SWITCHOVER_WAIT_MS;
         if (d->suspension != DATA_SUSPENDED || d->hold != DATA_HOLD_NONE) {
                 progress.start_deadline = now + d->settings.start_timeout * UINT64_C(1000);
@@ -57,7 +72,7 @@ void data_suspension_inspect(struct data_context *d)
                         d->observed.role != DATA_ROLE_PRIMARY && d->observed.role != DATA_ROLE_REPLICA &&
                         d->desired.goal == DATA_GOAL_REPLICA;
         d->observed.out_of_service =
-                d->hold != DATA_HOLD_NONE || progress.has_failed || now > progress.start_deadline || was_late;
+                leaves || progress.has_failed || now > progress.start_deadline || was_late;
 }
 
 static enum data_step_result shut_down(struct data_context *d)

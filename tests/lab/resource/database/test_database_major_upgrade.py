@@ -110,8 +110,7 @@ def test_first_start_continues_when_the_programs_have_been_installed(request, la
     c = databases_haven.make_cluster(lab, "postgresql")
     request.node.haven_clusters = [c]
     c.machine("beta").run("mount", "-t", "tmpfs", "empty", "/usr/lib/postgresql")
-    for node in c.nodes.values():
-        node.start()
+    c.start(wait=False)
     wait_cause(c, FAILING, "beta", "is not installed")
     assert "existing data was found" not in c.haven("status", check=False).stdout
     c.machine("beta").run("umount", "/usr/lib/postgresql")

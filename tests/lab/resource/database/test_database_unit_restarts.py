@@ -126,6 +126,20 @@ def test_stopped_unit_stays_stopped(lab, servers, engine):
     assert s.data_files() == files and "group-failed" not in events(s), events(s)
 
 
+def test_stopped_primary_serves_until_its_replica_has_caught_up(lab, servers):
+    s = Site(lab, servers, "postgresql")
+    s.c.haven("database", "pause", GROUP, "beta")
+    wait_for(lambda: s.sh("alpha", """psql -U postgres -Atc "select replay_lag > '4s' from pg_stat_replication" """) == "t", 60, "lag", 0.5)
+    s.sh("alpha", "systemctl stop --no-block UNIT")
+    quiet_for(7)
+    s.writer.wait_commit()
+    assert s.roles()[0] == "alpha"
+    s.c.haven("database", "resume", GROUP, "beta")
+    s.c.wait_group(GROUP, "beta")
+    s.sh("alpha", "systemctl start UNIT")
+    s.check()
+
+
 @every_engine
 def test_primary_does_not_return_with_restored_data(lab, servers, engine):
     s = Site(lab, servers, engine)

@@ -8,7 +8,7 @@ import pytest
 import databases
 import unit_stops
 from databases_haven import ALL_ENGINES, GROUP
-from lab import wait_for
+from lab import now, wait_for
 from lab.watched import quiet_for
 from packaged_databases import PACKAGES, Site
 
@@ -103,6 +103,21 @@ def test_stop_completes_no_commit_while_havend_runs(lab, servers, engine):
         wait_for(lambda: s.servers(primary) not in ([], running), 120, "the node has a new server", 0.3)
         s.wait_redundant()
     databases.check([s.writer])
+
+
+def test_primary_waits_for_its_replica_across_a_restart(lab, servers, engine):
+    s = Site(lab, servers, engine, timing={"dead": "30s"})
+    s.c.haven("maintenance", "on")
+    s.sh("alpha", "systemctl stop UNIT")
+    with lab.replication_held(s.c.machine("alpha")):
+        began = now()
+        s.sh("alpha", "systemctl start UNIT")
+        commits = unit_stops.WaitingCommits(s.writer, s.c.address)
+        assert not [ack for ack in s.writer.acks() if ack.sent > began]
+        s.c.haven("maintenance", "off")
+        stop_slow_server(s, "alpha", "systemctl restart --no-block UNIT")
+        commits.assert_all_fail()
+    s.check()
 
 
 def test_root_gets_no_variable_of_the_account(lab, servers, engine):
