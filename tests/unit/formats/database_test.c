@@ -92,6 +92,25 @@ static void test_superseded(void **state)
         assert_true(m.desired.superseded);
 }
 
+static void test_unit_and_replay(void **state)
+{
+        static const char sample[] = "next/database-unit.txt";
+        struct recording r = recording_get(sample, "replay");
+        struct data_operation_request call;
+
+        assert_true(data_request_decode(r.text, r.size, &call));
+        assert_true(call.operation == DATA_OP_REPLAY && call.seconds == 1748786400);
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        decode(sample, "locked", DATA_MESSAGE_OBSERVED_STATE);
+        assert_true(text_starts_with(m.observed.warning[DATA_WARN_COMMITS_LOCKED], "all commits"));
+        decode(sample, "suspended", DATA_MESSAGE_OBSERVED_STATE);
+        assert_true(m.observed.suspended && m.observed.answers_unknown && !m.observed.out_of_service);
+        decode(sample, "stopped", DATA_MESSAGE_OBSERVED_STATE);
+        assert_true(m.observed.out_of_service && m.observed.role == DATA_ROLE_PRIMARY);
+        decode(sample, "moving", DATA_MESSAGE_DESIRED_STATE);
+        assert_true(m.desired.moving && m.desired.goal == DATA_GOAL_PRIMARY);
+}
+
 static void test_state_and_marker(void **state)
 {
         struct data_settings *s = &m.settings;
@@ -135,9 +154,9 @@ static void test_mariadb_stream(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_messages),       cmocka_unit_test(test_operation),
-                cmocka_unit_test(test_superseded),     cmocka_unit_test(test_state_and_marker),
-                cmocka_unit_test(test_mariadb_stream),
+                cmocka_unit_test(test_messages),         cmocka_unit_test(test_operation),
+                cmocka_unit_test(test_superseded),       cmocka_unit_test(test_unit_and_replay),
+                cmocka_unit_test(test_state_and_marker), cmocka_unit_test(test_mariadb_stream),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);
