@@ -1,10 +1,11 @@
 driver_table_source = files('driver_table.c')
 resource_lib = static_library(
   'resource', driver_table_source, resource_driver_sources, 'engine.c', 'nonlocal_bind.c', 'prerequisites.c', 'prerequisites_probe.c',
-  'resource.c', 'exec/action.c', 'exec/cgroup.c', 'exec/executable_check.c', 'exec/program.c',
+  'resource.c', 'sentinel.c', 'exec/action.c', 'exec/cgroup.c', 'exec/executable_check.c', 'exec/program.c',
   'group/dispatch.c', 'group/freeze.c', 'group/group.c', 'group/live_migration.c', 'group/maintenance.c',
   'group/reload.c', 'group/resource_events.c', 'group/stray_resources.c',
   'group/hang.c', 'group/independent.c', 'group/pause.c', 'group/storage.c', 'hang/diagnosis.c', 'hang/sockets.c',
+  'hang/diag.c', 'hang/monitor.c', 'hang/owners.c', 'hang/replies.c', 'hang/survey.c',
   include_directories: inc,
   dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, mirror_ipc, mnl, sodium, systemd_headers],
   c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))
