@@ -90,9 +90,10 @@ def test_failures_during_the_start_restart_nothing_but_are_critical(lab, cluster
     c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
     start(c)
     c.haven("stop", "web", "--wait")
-    before = count(c, HARM)
     pages.set_mode(control(lab), mode)
     c.haven("start", "web")
+    c.wait_group("web", "alpha")
+    before = count(c, HARM)
     sleep(20)
     assert c["alpha"].status()["health"] != "critical"
     sleep(10)
