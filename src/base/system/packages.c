@@ -257,9 +257,13 @@ void packages_add_paths_named(const char *name, const char *names, json_t *paths
 {
         auto_free char *text = read_paths(name);
 
-        for (char *rest = text, *path; (path = strsep(&rest, "\n")) && path[0];)
+        for (char *rest = text, *path; (path = strsep(&rest, "\n")) && path[0];) {
                 if (text_has_word(names, basename(path)) && fnmatch(DOCUMENTATION, path, FNM_EXTMATCH) != 0)
                         json_object_set_new(paths, path, json_true());
+                else if (json_object_size(paths) > 0 &&
+                         json_get_bool(paths, PATH_FORMAT("%.*s", (int)(basename(path) - path) - 1, path)))
+                        json_object_set_new(paths, path, json_false());
+        }
 }
 
 /* --- Changed files --- */
@@ -321,28 +325,38 @@ static bool is_overwritten(const char *name, const char *path, const struct stat
                                  : computed++ < CHECKSUMS_MAX && differs_from_checksum(path, checksum));
 }
 
-const char *packages_find_damage(const char *name, const json_t *skipped)
+static bool is_program(const char *path)
+{
+        return strstr(path, "bin/") && !path_is_within(path, "/usr/share");
+}
+
+json_t *packages_list_damage(const char *name, const json_t *skipped)
 {
         json_t *fields = get_package(name);
-        auto_free char *paths = fields && !json_object_get(fields, "damage") ? read_paths(name) : NULL;
-        const char *link = NULL, *damage = json_get_string(fields, "damage");
-        int64_t installed_at = paths ? packages_get_install_time(name) : 0;
+
+        if (!fields || json_object_get(fields, "damage"))
+                return json_object_get(fields, "damage");
+        auto_free char *paths = read_paths(name);
+        int64_t installed_at = packages_get_install_time(name);
+        json_t *damage = json_array();
+        const char *link = NULL;
         struct stat st;
 
-        for (char *rest = paths, *path; !damage[0] && (path = strsep(&rest, "\n"));) {
+        for (char *rest = paths, *path;
+             json_array_size(damage) < PACKAGES_DAMAGE_MAX && (path = strsep(&rest, "\n"));) {
                 bool counts = (path_is_within(path, "/usr") || path_is_within(path, "/opt")) &&
                               !(link && path_is_within(path, link)) &&
                               fnmatch(DOCUMENTATION, path, FNM_EXTMATCH) != 0;
                 for (size_t i = 0; i < json_array_size(skipped); i++)
                         counts &= !path_is_within(path, json_string_value(json_array_get(skipped, i)));
-                if (counts && (lstat(path, &st) == -1 || (strstr(path, "bin/") && !(st.st_mode & S_IXUSR)) ||
+                if (counts && (lstat(path, &st) == -1 || (is_program(path) && !(st.st_mode & S_IXUSR)) ||
                                is_overwritten(name, path, &st, installed_at)))
-                        damage = path;
+                        json_array_append_new(damage, json_string(path));
                 else if (counts && S_ISLNK(st.st_mode))
                         link = path; /* It might lead into a skipped directory. */
         }
-        json_object_set_new(fields, "damage", json_string(damage));
-        return fields ? json_get_string(fields, "damage") : NULL;
+        json_object_set_new(fields, "damage", damage);
+        return json_object_get(fields, "damage");
 }
 
 /* --- The packages of a service --- */
@@ -374,7 +388,7 @@ static const char *skip_usr(const char *path)
         return path + (text_starts_with(path, "/usr/") ? strlen("/usr") : 0);
 }
 
-json_t *packages_find_own(json_t *files)
+json_t *packages_find_own(json_t *files, bool with_dependencies)
 {
         json_auto_t *wanted = json_object();
         json_t *own = json_object(), *value;
@@ -390,9 +404,13 @@ json_t *packages_find_own(json_t *files)
         json_object_foreach(get_dpkg_packages(), name, value)
         {
                 auto_free char *paths = is_base_system(value) ? NULL : read_paths(name);
-                for (char *rest = paths, *path; (path = strsep(&rest, "\n"));)
-                        if (json_object_get(wanted, skip_usr(path)))
+                for (char *rest = paths, *path; (path = strsep(&rest, "\n"));) {
+                        if (!json_object_get(wanted, skip_usr(path)))
+                                continue;
+                        if (with_dependencies)
                                 add_with_dependencies(own, name, json_get_string(value, "Source:"));
+                        json_object_set_new(own, name, json_true());
+                }
         }
         return own;
 }

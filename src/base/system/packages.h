@@ -4,11 +4,12 @@
 #pragma once
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stdint.h>
 
-/* Returns {NAME: true} of the packages that contain a key of `files`, and of their dependencies from the same source.
- * The packages of the base system, such as a shell, are omitted. */
-json_t *packages_find_own(json_t *files);
+/* Returns {NAME: true} of the packages that contain a key of `files`, and optionally of their dependencies from the same
+ * source. The packages of the base system, such as a shell, are omitted. */
+json_t *packages_find_own(json_t *files, bool with_dependencies);
 /* Returns the installed packages that a service needs, as the keys of a new object. The value is true for those that
  * contain `unit_file` or a regular file among the keys of `files`. The others are those that these recommend, the
  * plugins (which depend on the unit's package), and all dependencies. */
@@ -25,13 +26,15 @@ int64_t packages_get_generation(void);
 
 /* Adds {PATH: true} for the files and directories of the package in /etc, /srv and /var. */
 void packages_add_paths(const char *name, json_t *paths);
-/* Adds {PATH: true} for the package's paths that end with one of these space-separated names. */
+/* Adds {PATH: true} for the package's paths that end with one of these space-separated names, and
+ * {PATH: false} for the package's entries in those directories. */
 void packages_add_paths_named(const char *name, const char *names, json_t *paths);
 /* Returns {PATH: checksum as shipped} of the package's configuration files, including those that ucf manages. */
 json_t *packages_list_configuration(const char *name);
 /* Returns an array of the configuration files that were changed or removed. */
 json_t *packages_list_changed_configuration(const char *name);
-/* Returns a file of the package in /usr or /opt that is missing, emptied or overwritten, or a program that is not
- * executable. Returns "" if there is none, and NULL if the package is not installed. Documentation and the directories
- * in the array `skipped` are not examined. */
-const char *packages_find_damage(const char *name, const json_t *skipped);
+/* Returns an array with the package's first files in /usr or /opt that are missing, emptied or overwritten, and its
+ * programs that are not executable. The array belongs to this module, and is NULL if the package is not installed.
+ * Documentation and the directories in the array `skipped` are not examined. */
+json_t *packages_list_damage(const char *name, const json_t *skipped);
+#define PACKAGES_DAMAGE_MAX 10

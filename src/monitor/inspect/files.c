@@ -289,6 +289,18 @@ static void add_default_configuration(struct file_set *set)
         }
 }
 
+static void add_hosted_configuration(struct file_set *set)
+{
+        json_auto_t *paths = inventory_list_hosted_configuration(set->in, set->program);
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(paths, path, unused)
+        {
+                add_start(set, path);
+        }
+}
+
 static void collect_files(struct file_set *set, struct program *p)
 {
         const char *const *known = program_config_paths(p);
@@ -308,6 +320,8 @@ static void collect_files(struct file_set *set, struct program *p)
                 if (fnmatch("/@(etc|run)/*", string_at(drop_ins, i), FNM_EXTMATCH) == 0)
                         add_pattern(set, string_at(drop_ins, i), true);
         add_paths(set, json_object_get(p->unit, "EnvironmentFiles"));
+        if (!set->only_scans)
+                add_hosted_configuration(set);
         program_add_path(p, "/tmp");
         if (set->is_partial)
                 inspect_report_skipped(set->in, p->object, "only %d files of %s, in %d levels, are compared",

@@ -15,25 +15,28 @@
 #define PLUGIN_DIRECTORIES "addons extensions modules plugin plugins skins themes"
 #define PLUGINS_MAX        200
 
-/* Adds the entries of the package's plugin directories, where an administrator can have unpacked further ones. */
+/* Adds what an administrator or another package has put into the package's plugin directories. */
 static void add_plugins(const struct inspection *in, const char *package, json_t *plugins)
 {
         json_auto_t *directories = json_object();
         const char *directory;
-        json_t *unused;
+        json_t *is_directory;
         struct stat st;
 
         packages_add_paths_named(package, PLUGIN_DIRECTORIES, directories);
-        json_object_foreach(directories, directory, unused)
+        json_object_foreach(directories, directory, is_directory)
         {
-                auto_closedir DIR *d =
-                        inspect_stat(in, directory, &st) && st.st_uid == 0 ? opendir(directory) : NULL;
+                if (json_is_false(is_directory) || !inventory_is_local(in, directory) ||
+                    lstat(directory, &st) == -1 || !S_ISDIR(st.st_mode))
+                        continue;
+                auto_closedir DIR *d = opendir(directory);
                 for (const struct dirent *e;
-                     json_object_size(plugins) < PLUGINS_MAX && (e = directory_next(d));)
-                        if (e->d_name[0] != '.' && text_is_sanitized(e->d_name) &&
-                            !inventory_is_transient_name(e->d_name))
-                                json_object_set_new(plugins, PATH_FORMAT("%s/%s", directory, e->d_name),
-                                                    json_string(package));
+                     json_object_size(plugins) < PLUGINS_MAX && (e = directory_next(d));) {
+                        const char *path = PATH_FORMAT("%s/%s", directory, e->d_name);
+                        if (e->d_name[0] != '.' && text_is_sanitized(path) &&
+                            !inventory_is_transient_name(e->d_name) && !json_object_get(directories, path))
+                                json_object_set_new(plugins, path, json_string(package));
+                }
         }
 }
 
@@ -45,14 +48,16 @@ static void describe_packages(struct inspection *in, const struct program *p)
 
         json_object_foreach(packages, name, is_direct)
         {
-                const char *damage = packages_find_damage(name, json_object_get(in->request, "provided"));
+                json_t *damage = packages_list_damage(name, json_object_get(in->request, "provided"));
                 if (json_is_true(is_direct)) {
                         json_object_set_new(versions, name,
                                             json_pack("{s:s, s:I}", "version", packages_get_version(name),
                                                       "time", (json_int_t)packages_get_install_time(name)));
                         add_plugins(in, name, plugins);
                 }
-                json_object_set_new(packages, name, json_boolean(damage && !damage[0]));
+                json_object_set_new(packages, name, json_boolean(json_array_size(damage) == 0));
+                if (json_array_size(damage) > 0 && json_array_size(damage) < PACKAGES_DAMAGE_MAX)
+                        json_object_set(inspect_ensure_object(in->description, "damage"), name, damage);
         }
         json_object_set_new(inspect_group_member(in, p->group, "packages"), p->object, packages);
         json_object_set_new(inspect_group_member(in, p->group, "versions"), p->object, versions);
@@ -88,10 +93,25 @@ static bool is_upgrading(void)
         return known;
 }
 
+/* Returns a file that is intact on the owner but not here, "" if there is none, or NULL if the package is missing. */
+static const char *find_own_damage(const struct inspection *in, const struct program *p, const char *name,
+                                   bool is_complete_on_owner)
+{
+        const json_t *own = packages_list_damage(name, json_object_get(in->request, "provided")),
+                     *description = json_object_get(
+                             json_object_get(in->peers, json_get_string(p->group, "owner")), "description"),
+                     *other = json_object_get(json_object_get(description, "damage"), name);
+
+        for (size_t i = 0; (is_complete_on_owner || other) && i < json_array_size(own); i++)
+                if (!inspect_list_contains(other, string_at(own, i)))
+                        return string_at(own, i);
+        return own ? "" : NULL;
+}
+
 static void compare_package(struct inspection *in, const struct program *p, const char *name,
                             bool is_complete_on_owner)
 {
-        const char *damage = packages_find_damage(name, json_object_get(in->request, "provided")),
+        const char *damage = find_own_damage(in, p, name, is_complete_on_owner),
                    *owner = json_get_string(p->group, "owner"), *object = PATH_FORMAT("package %s", name);
         const json_t *on_owner = json_object_get(inspect_program_view(in, p, "versions"), name);
 
@@ -100,7 +120,7 @@ static void compare_package(struct inspection *in, const struct program *p, cons
                         inspect_report(in, "package-incomplete", p, object,
                                        "%s needs this package, but it is only %s on %s", p->object,
                                        packages_get_state(name), in->self);
-        } else if (!damage || (damage[0] && is_complete_on_owner)) {
+        } else if (!damage || damage[0]) {
                 inspect_report(in, "package-missing", p, object,
                                "%s has this package on %s, but %s is not %s on %s", p->object, owner,
                                damage ? damage : "it", damage ? "usable" : "installed", in->self);
@@ -112,7 +132,6 @@ static void compare_package(struct inspection *in, const struct program *p, cons
         }
 }
 
-/* Another version of a package can ship other plugins. */
 static void compare_plugins(struct inspection *in, const struct program *p)
 {
         json_t *plugins = inspect_program_view(in, p, "plugins"), *unused;
@@ -122,9 +141,8 @@ static void compare_plugins(struct inspection *in, const struct program *p)
         json_object_foreach(plugins, path, unused)
         {
                 const char *package = json_get_string(plugins, path);
-                if (json_has_string(json_object_get(inspect_program_view(in, p, "versions"), package),
-                                    "version", packages_get_version(package)) &&
-                    !inspect_is_provided(in, path) && lstat(path, &st) == -1)
+                if (packages_get_version(package)[0] && !inspect_is_provided(in, path) &&
+                    lstat(path, &st) == -1)
                         inspect_report(in, "service-file-differs", p, PATH_FORMAT("file %s", path),
                                        "%s has this plugin of %s on %s, but it does not exist on %s",
                                        p->object, package, json_get_string(p->group, "owner"), in->self);

@@ -122,13 +122,19 @@ rpmbuild -bb ../shop.spec; rpm -i --nodeps ~/rpmbuild/RPMS/*/shop-2*.rpm"""
 def test_packages_name_the_configuration_and_the_damage(server, install):
     server.add_unit("app.service", "[Service]\nExecStart=/usr/local/bin/shopd infinity\n")
     server.sh(CONTENTS + install + "\nsystemctl daemon-reload")
-    intact = {"is_own": True, "version": "1:2.0-3", "state": "installed", "damaged": "", "changed": []}
+    intact = {"is_own": True, "version": "1:2.0-3", "state": "installed", "damaged": [], "changed": []}
     program = inventory(server, "app")
     assert program["packages"] == {"shop": intact}
     assert set(program["configuration"]) >= {"/etc/shop/main.conf", "/etc/shop/other.conf", "/etc/shop.ini"}
     server.sh("echo y | tee /etc/shop/main.conf /etc/shop.ini /usr/local/share/shop/code")
     package = inventory(server, "app")["packages"]["shop"]
-    assert (package["damaged"], set(package["changed"])) == ("/usr/local/share/shop/code", {"/etc/shop/main.conf", "/etc/shop.ini"})
+    assert (package["damaged"], set(package["changed"])) == (["/usr/local/share/shop/code"], {"/etc/shop/main.conf", "/etc/shop.ini"})
+
+
+def test_configuration_of_a_packaged_document_root_is_found(server):
+    server.sh(CONTENTS + "touch usr/local/share/shop/index.php\n" + DEB + "\necho 'root /usr/local/share/shop' >/etc/web.conf")
+    start_script(server, "web", "cat /etc/web.conf")
+    assert set(inventory(server, "web")["configuration"]) >= {"/etc/web.conf", "/etc/shop/main.conf", "/etc/shop.ini"}
 
 
 def test_search_of_a_large_tree_continues_in_later_runs(server):

@@ -223,7 +223,7 @@ NEEDS = r"""useradd -M app; groupadd secrets; usermod -aG secrets app; echo 10.7
 cd /etc/app; printf 'host = relay.invalid\ncache = localhost:7001\n' >>one/app.conf; install -g secrets -m 640 /etc/users one/secret
 install -d -o app /var/cache/pages; mkdir -p /usr/local/share/app/plugins/cart; cd /var/lib/dpkg
 echo /usr/local/share/app/plugins >>info/app.list; echo x >/usr/local/bin/parser; md5sum /usr/local/bin/parser >info/parser.md5sums
-systemctl start cache"""
+sed -i 1i/usr/local/bin/absent-on-both info/parser.list; systemctl start cache"""
 
 
 def test_access_plugins_hosts_and_local_units_are_compared(servers):

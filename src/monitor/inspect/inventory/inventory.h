@@ -22,6 +22,8 @@ void inventory_find_packages(const struct inspection *in, struct program *p);
 bool inventory_is_own_configuration(const char *path);
 /* Returns {PATH: true} of the configuration files and directories of the program's packages. */
 json_t *inventory_list_configuration(const struct program *p);
+/* Does the same for the packages whose code the program runs, as a web server runs PHP and a wiki. Requires `paths`. */
+json_t *inventory_list_hosted_configuration(const struct inspection *in, const struct program *p);
 /* Returns {PATH: true} of the absolute paths in the command, the environment, and the scripts and small executables. */
 json_t *inventory_list_embedded_paths(const struct inspection *in, const struct program *p);
 /* Returns the result of packages_find_needed() with the program's own packages. */

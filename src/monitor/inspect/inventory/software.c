@@ -9,6 +9,7 @@
 #include "base/text.h"
 
 #include <fnmatch.h>
+#include <glob.h>
 #include <stdlib.h>
 
 #define CODE_SIZE_MAX   (4 << 20)
@@ -41,19 +42,25 @@ static json_t *list_program_files(const struct inspection *in, const struct prog
         return files;
 }
 
+/* Returns the result of packages_find_own(), which belongs to `memory`. That function reads the lists of all packages. */
+static json_t *find_owners(json_t *memory, json_t *files, bool with_dependencies)
+{
+        json_auto_t *question = json_pack("[I, O]", (json_int_t)packages_get_generation(), files);
+
+        if (!json_equal(question, json_object_get(memory, "question"))) {
+                json_object_set(memory, "question", question);
+                json_object_set_new(memory, "packages", packages_find_own(files, with_dependencies));
+        }
+        return json_object_get(memory, "packages");
+}
+
 void inventory_find_packages(const struct inspection *in, struct program *p)
 {
-        json_auto_t *question =
-                json_pack("[I, o]", (json_int_t)packages_get_generation(), list_program_files(in, p));
+        json_auto_t *files = list_program_files(in, p);
         const char *name;
         json_t *unused;
 
-        /* The answer takes a search through the lists of all packages. */
-        if (!json_equal(question, json_object_get(p->memory, "question"))) {
-                json_object_set(p->memory, "question", question);
-                json_object_set_new(p->memory, "packages", packages_find_own(json_array_get(question, 1)));
-        }
-        json_object_update(p->packages, json_object_get(p->memory, "packages"));
+        json_object_update(p->packages, find_owners(inspect_ensure_object(p->memory, "own"), files, true));
         json_object_foreach(p->packages, name, unused)
         {
                 packages_add_paths(name, p->package_paths);
@@ -91,6 +98,67 @@ json_t *inventory_list_configuration(const struct program *p)
         {
                 json_auto_t *files = packages_list_configuration(name);
                 add_own_configuration(found, files);
+        }
+        return found;
+}
+
+/* Returns {PATH: true} of the modules that the configuration names, and of the start pages of its document roots. */
+static json_t *list_hosted_code(const struct inspection *in, const struct program *p)
+{
+        json_t *files = json_object(), *unused;
+        const char *path;
+        struct stat st;
+        glob_t found;
+
+        json_object_foreach(p->paths, path, unused)
+        {
+                if (!path_is_within(path, "/usr") || !inspect_stat(in, path, &st))
+                        continue;
+                if (text_ends_with(path, ".so"))
+                        add_file(in, files, path);
+                if (!S_ISDIR(st.st_mode) || glob(PATH_FORMAT("%s/index.*", path), 0, NULL, &found) != 0)
+                        continue;
+                for (char **page = found.gl_pathv; *page; page++)
+                        add_file(in, files, *page);
+                globfree(&found);
+        }
+        return files;
+}
+
+/* A package also lists the directories above its own, such as /etc/php, which it shares with other packages. */
+static void add_innermost_configuration(const struct inspection *in, json_t *found, const char *package)
+{
+        json_auto_t *paths = json_object(), *innermost = json_object(),
+                    *files = packages_list_configuration(package);
+        const char *path;
+        json_t *unused;
+        struct stat st;
+
+        packages_add_paths(package, paths);
+        json_object_update(paths, files);
+        json_object_foreach(paths, path, unused)
+        {
+                if (!inventory_is_own_configuration(path) || !inspect_stat(in, path, &st))
+                        continue;
+                if (S_ISDIR(st.st_mode))
+                        json_object_del(innermost,
+                                        PATH_FORMAT("%.*s", (int)(strrchr(path, '/') - path), path));
+                json_object_set_new(innermost, path, json_true());
+        }
+        add_own_configuration(found, innermost);
+}
+
+json_t *inventory_list_hosted_configuration(const struct inspection *in, const struct program *p)
+{
+        json_auto_t *files = list_hosted_code(in, p);
+        json_t *packages = find_owners(inspect_ensure_object(p->memory, "hosted"), files, false),
+               *found = json_object(), *unused;
+        const char *name;
+
+        json_object_foreach(packages, name, unused)
+        {
+                if (!json_object_get(p->packages, name))
+                        add_innermost_configuration(in, found, name);
         }
         return found;
 }
@@ -163,9 +231,9 @@ json_t *inventory_describe_packages(const struct inspection *in, const struct pr
                 bool is_own = json_object_get(p->packages, name);
                 json_object_set_new(
                         packages, name,
-                        json_pack("{s:b, s:s, s:s, s:s, s:o*}", "is_own", is_own, "version",
+                        json_pack("{s:b, s:s, s:s, s:O*, s:o*}", "is_own", is_own, "version",
                                   packages_get_version(name), "state", packages_get_state(name), "damaged",
-                                  packages_find_damage(name, json_object_get(in->request, "provided")),
+                                  packages_list_damage(name, json_object_get(in->request, "provided")),
                                   "changed", is_own ? packages_list_changed_configuration(name) : NULL));
         }
         return packages;
