@@ -39,7 +39,8 @@ def packaged(installed):
 
 
 def test_every_installed_file_is_in_exactly_one_rpm_package():
-    installed = sorted(path for path in introspect("installed").values() if path != "/etc/haven")
+    """The hook for dpkg is installed only on a system that has dpkg."""
+    installed = sorted(set(introspect("installed").values()) - {"/etc/haven", "/etc/dpkg/dpkg.cfg.d/haven"})
     if not all(any(path.endswith(name) for path in installed) for name in ("/haven-mirror", "/haven.8")):
         pytest.skip("this build lacks file mirroring or the manual pages")
     assert sorted(packaged(installed)) == installed
