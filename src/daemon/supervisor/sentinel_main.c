@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "resource/engine/sentinel.h"
 
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -126,6 +127,15 @@ static instant read_deadline(void)
         return instant_max(wakeup, (instant){file.until_us});
 }
 
+/* After an upgrade, continues as the installed program, so that needrestart finds no outdated process. */
+static void follow_upgrade(char **argv)
+{
+        char path[PATH_MAX] = "";
+
+        if (readlink("/proc/self/exe", path, sizeof(path) - 1) > 0 && text_ends_with(path, " (deleted)"))
+                execv(argv[0], argv);
+}
+
 int main(int argc, char **argv)
 {
         struct sentinel s = {0};
@@ -150,6 +160,8 @@ int main(int argc, char **argv)
                 /* A haven-core that is merely late keeps advancing the deadline. */
                 (left.us <= 0 && deadline.us == s.deadline.us ? on_hang : on_hang_over)(&s);
                 s.deadline = deadline;
+                if (left.us > 0)
+                        follow_upgrade(argv);
                 sleep_ms = (int)span_to_ms(span_min(span_max(left, span_ms(TICK_MS)), span_ms(SLEEP_MAX_MS)));
         }
         on_hang_over(&s);

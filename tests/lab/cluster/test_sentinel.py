@@ -59,6 +59,8 @@ def test_short_hang_and_long_pause_restart_nothing(servers):
     wait_sentinel(alpha)
     assert alpha.sh("cat /run/haven/sentinel-*").stdout == "45 nginx.service /sys/fs/cgroup/system.slice/nginx.service\n"
     before = alpha.machine.pids("nginx")
+    alpha.sh("cd /usr/local/libexec/haven; cp haven-sentinel new; mv new haven-sentinel")
+    wait_for(lambda: "deleted" not in alpha.sh("readlink /proc/$(pgrep -x haven-sentinel)/exe").stdout, 10, "the upgraded sentinel runs")
 
     def wait_resumed():
         wait_for(lambda: alpha.sh("curl -sm 1 10.77.0.111", check=False).returncode == 0, 30, "the group serves again")
