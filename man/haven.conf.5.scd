@@ -316,10 +316,11 @@ address.
 *source* = *yes*|*no*
 	With *yes*, the virtual IP is the source of outgoing connections through its interface, for hosts that admit only that address. List the
 	address before the services. The setting applies to all programs on the active node, and such connections end when the group moves. One
-	address of each IP version can be the source on an interface. Default: no.
+	address of each IP version can be the source on an interface. Not allowed with *provider* or *bgp*. Default: no.
 
-	The node keeps its own address toward the nodes, an arbiter that is given by its address, and every host that has a host route. Add
-	such a route for a storage server. haven covers each other route of the interface with two routes of protocol 96. That requires a route
+	The node keeps its own address toward the nodes, an arbiter that is given by its address, the metadata service of a cloud, and every
+	host that has a host route. Add such a route for a storage server.
+	haven covers each other route of the interface with two routes of protocol 96. That requires a route
 	with one next hop, in a main table with at most 512 routes.
 
 *route* = _LIST_

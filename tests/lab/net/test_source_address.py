@@ -62,6 +62,7 @@ def test_virtual_ip_is_the_source_of_outgoing_connections(lab, cluster):
     for host, words in {"10.77.0.2": "src 10.77.0.1 ", "10.77.0.254": "src 10.77.0.1 ", "10.77.0.50": "src 10.77.0.1 ",
                         "10.99.0.1": "src 10.77.1.1 ", "203.0.113.1": "src 10.77.0.111 ", "192.0.2.1": "mtu 1400"}.items():
         assert words in route(alpha, host)
+    assert "169.254.169.254 via 10.77.0.254 dev front metric" in added_routes(alpha), "the exemption has no source"
     alpha.run("ip", "route", "replace", "default", "via", relay.address["front"])
     wait_for(lambda: "via %s dev front src 10.77.0.111" % relay.address["front"] in route(alpha, "203.0.113.1"), 20,
              "the new gateway is used")

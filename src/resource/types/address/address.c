@@ -187,10 +187,12 @@ static bool exempt_host(struct address_outgoing *outgoing, const struct ip *host
         return added;
 }
 
-/* Replication and the quorum must not depend on a virtual IP, so the nodes and the arbiter are exempt. */
+/* Replication and the quorum must not depend on a virtual IP, so the nodes and the arbiter are exempt.
+ * So is the metadata service of a cloud, which identifies a machine by its address. */
 static int set_outgoing(struct resource *r, bool is_source)
 {
         const struct config *c = r->context->setup.config;
+        static const char *const metadata[] = {"169.254.169.254", "fd00:ec2::254"};
         struct address_outgoing outgoing = {.is_source = is_source};
         bool is_complete = true;
         uint16_t port;
@@ -207,6 +209,8 @@ static int set_outgoing(struct resource *r, bool is_source)
                                               &port) == 0)
                         is_complete &= exempt_host(&outgoing, &ip);
         }
+        for (size_t i = 0; is_source && i < ARRAY_SIZE(metadata); i++)
+                is_complete &= ip_parse(metadata[i], &ip) == 0 && exempt_host(&outgoing, &ip);
         outgoing.is_source &= is_complete;
         address_set_outgoing(as_address_resource(r)->address, outgoing);
         return is_complete ? 0 : -ENOMEM;

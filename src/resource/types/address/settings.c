@@ -193,10 +193,11 @@ static void validate_virtual_ip(struct config_tree *t, const struct config *c,
                               : "is link-local and therefore requires an interface; add device = INTERFACE";
         validate_label_and_routes(t, r);
         validate_rules(t, r);
-        if (r->address.is_source && (r->address.bgp.daemon || ip_is_link_local(&r->address.ip)))
+        if (r->address.is_source &&
+            (r->address.provider.type || r->address.bgp.daemon || ip_is_link_local(&r->address.ip)))
                 config_error(
                         t, r->place,
-                        "address %s: a link-local address or one with 'bgp' cannot be the source of outgoing connections; remove the 'source' setting",
+                        "address %s: a link-local address or one with 'bgp' or 'provider' cannot be the source of outgoing connections; remove the 'source' setting",
                         text);
         if (why)
                 config_error(t, r->place, "address %s %s", text, why);
