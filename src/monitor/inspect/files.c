@@ -105,7 +105,7 @@ static void add_named_files(struct file_set *set, const char *word, bool is_incl
         if (is_included ||
             (strchr(path + strlen("/etc/"), '/') && inspect_stat(set->in, path, &st) && S_ISREG(st.st_mode)))
                 add_pattern(set, path,
-                            is_included || text_has_word(".conf .cfg .cf .ini .yml .yaml .toml",
+                            is_included || text_has_word(".conf .cfg .cf .ini .php .yml .yaml .toml",
                                                          strrchr(path, '.') ? strrchr(path, '.') : path));
 }
 
@@ -365,7 +365,7 @@ static void compare_files(struct inspection *in, const struct program *p, const 
 
 void inspect_files(struct inspection *in, struct program *p)
 {
-        const json_t *other = inspect_program_view(in, p, "config");
+        const json_t *other = inspect_program_view(in, p, "configuration");
         bool is_owner = json_has_string(p->group, "owner", in->self);
         bool only_scans = json_object_get(p->settings, "files");
         char key[DIGEST_TEXT_SIZE];
@@ -377,7 +377,7 @@ void inspect_files(struct inspection *in, struct program *p)
         struct file_set set = {.in = in, .program = p, .digests = p->files, .only_scans = only_scans};
         collect_files(&set, p);
         if (is_owner && !only_scans)
-                json_object_set_new(inspect_group_member(in, p->group, "config"), p->object,
+                json_object_set_new(inspect_group_member(in, p->group, "configuration"), p->object,
                                     json_pack("{s:s, s:O, s:b}", "key", inspect_digest(in, "", 0, key),
                                               "digests", set.digests, "partial", set.is_partial));
         else if (inspect_has_same_secret(in, other))

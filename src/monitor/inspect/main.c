@@ -256,7 +256,7 @@ static void finish_description(struct inspection *in)
         {
                 if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) <= TRANSFER_BYTES_MAX)
                         break;
-                json_object_del(group, "config");
+                json_object_del(group, "configuration");
                 json_object_del(group, "paths");
                 json_object_del(group, "modules");
                 json_object_del(group, "packages");

@@ -137,7 +137,8 @@ void inspect_access(struct inspection *in, const struct program *p)
         const char *user;
 
         add_existing_paths(in, paths, inspect_program_view(in, p, "paths"));
-        add_existing_paths(in, paths, json_object_get(inspect_program_view(in, p, "config"), "digests"));
+        add_existing_paths(in, paths,
+                           json_object_get(inspect_program_view(in, p, "configuration"), "digests"));
         json_object_foreach(users, user, value)
         {
                 if (!is_owner)

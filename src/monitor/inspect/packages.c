@@ -141,7 +141,7 @@ static void compare_plugins(struct inspection *in, const struct program *p)
         json_object_foreach(plugins, path, unused)
         {
                 const char *package = json_get_string(plugins, path);
-                if (packages_get_version(package)[0] && !inspect_is_provided(in, path) &&
+                if (packages_get_state(package)[0] && !inspect_is_provided(in, path) &&
                     lstat(path, &st) == -1)
                         inspect_report(in, "service-file-differs", p, PATH_FORMAT("file %s", path),
                                        "%s has this plugin of %s on %s, but it does not exist on %s",
