@@ -33,7 +33,7 @@
 
 static struct {
         atomic_uint requested, answered;
-        atomic_bool is_active;
+        atomic_bool is_active, has_writer;
         _Atomic dev_t device;
         int64_t needed_until, check_at;
         bool has_failed; /* since the last request */
@@ -61,6 +61,11 @@ bool scratch_has_outlived(const char *path, dev_t device)
 
         return device == layer.device && statfs(path, &fs) == 0 && fs.f_type == OVERLAYFS_SUPER_MAGIC &&
                fs.f_flags & ST_RDONLY;
+}
+
+bool scratch_has_writer(void)
+{
+        return layer.has_writer;
 }
 
 /* --- Mounting --- */
@@ -134,6 +139,7 @@ static void seal_removed_layer(void)
              fsconfig(context, FSCONFIG_CMD_RECONFIGURE, NULL, NULL, 0) == 0) ||
             errno != EBUSY)
                 cleanup_close(&layer.unsealed);
+        layer.has_writer = layer.unsealed >= 0;
 }
 
 void scratch_remove(const char *path)

@@ -27,3 +27,5 @@ bool scratch_is_active(const char *path);
 bool scratch_is_mount_of(const struct mount_entry *e, const char *path);
 /* Returns whether the path, which is on this device, is in the layer that was removed last. */
 bool scratch_has_outlived(const char *path, dev_t device);
+/* Returns whether a program has a file of a removed layer open for writing. */
+bool scratch_has_writer(void);

@@ -404,6 +404,10 @@ static void *search_processes(void *user)
         search_state.complete = d != NULL;
         for (pid_t pid; (pid = proc_next_pid(d));)
                 check_process_for_stale_mount(&s, pid);
+        if (!search_state.cause[0] && scratch_has_writer())
+                text_copy(
+                        search_state.cause, sizeof(search_state.cause),
+                        "a program that opened a file during a package upgrade still writes to the overlay instead of the directory");
         cleanup_close(&s.root);
         atomic_store(&search_state.done, true);
         return NULL;

@@ -75,3 +75,13 @@ def test_move_during_an_upgrade_serves_the_replica(servers, crashes):
         wait_cause(c, "mirror-program-read-only", "overlay")
     beta.sh("rm /run/hold")
     wait_healthy(c)
+
+
+def test_file_that_stays_open_in_the_overlay_is_reported_after_a_move(servers):
+    c = start(servers)
+    beta = c["beta"]
+    writer = beta.sh("dpkg -i /var/tmp/app2.deb >/dev/null; exec 5>/var/lib/app/journal; sleep 600 >&5 2>&5 & echo $!").stdout
+    c.move_when_fit("app", "beta")
+    wait_cause(c, "mirror-program-read-only", "still writes to the overlay")
+    beta.sh("kill " + writer)
+    wait_healthy(c)
