@@ -42,7 +42,7 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 |  haven-agent, haven-crm
 :  Read an OCF agent's metadata, and ask a promotable resource about its replication; emulate Pacemaker's tools for agents
 |  haven-inspect
-:  Tests the configuration of services, and compares the node with the others
+:  Takes the inventory of services, tests their configuration, and compares the node with the others
 |  haven-cloud
 :  Calls the API of a cloud provider
 |  haven-guard
