@@ -21,8 +21,9 @@ A check starts as _unknown_. It is _up_ after *rise* consecutive successes, and 
 A _local error_, such as a lack of file descriptors or a missing source address, prevents a probe but is not a failure of the service. After
 *fall* of them in a row, the check is _unknown_. A probe that fails while the checker itself stalls is repeated once.
 
-After a group has started, a refused connection or a late response does not count until the check has been up once, or for the longest
-*start-timeout* of its *service*, *process*, *script* and *ocf* resources.
+After a group has started, no failure counts until the check has been up once, or for the longest *start-timeout* of its *service*,
+*process*, *script* and *ocf* resources. A lower *start-timeout* thus undoes a bad switchover sooner. Health is critical if a check is still
+failing 25s after the outage began. With *report-only*, only a refused connection or a late response is ignored.
 
 ## Slow services
 
@@ -52,6 +53,20 @@ is forwarded into a container, or with a *command* check. To inspect the program
 
 Even a hung program keeps its *stop-timeout* if you have raised that, or if the program follows a file system in the group. This does not
 apply with *warm = yes*. The event *program-killed* names each program that is killed, after a hang or in any other stop.
+
+## Unread requests
+
+The kernel completes connections for a hung server, which therefore passes a plain *tcp* check. With or without a check, haven examines the
+queues of the listening sockets of each *service* and *process* every 2s. While requests are waiting:
+
+- A program that has been suspended or deadlocked for 14s has failed, even during its start, and is stopped as a hung program. A program is
+  deadlocked if its threads wait only for each other.
+- If more requests arrive, and the program accepts, reads and answers nothing on that port for 22s, haven reports *service-unresponsive*.
+- Such a program has failed after 60s in which it had no connected client, did not wait for a disk, and used at most 2% of a processor. This
+  does not apply within *start-timeout* of a start or reload, or if the program has another port at which nobody is waiting.
+
+Only the first rule applies to Unix sockets, to UDP ports in ip_local_port_range, and to UDP sockets that were never read or that deliver
+timestamps. The others need Linux 5.6 for UDP. haven does not see the sockets in other network namespaces.
 
 ## Maintenance and restarts
 

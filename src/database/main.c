@@ -12,6 +12,7 @@
 #include "database/operation.h"
 #include "database/package/unit.h"
 #include "database/process.h"
+#include "database/replay_target.h"
 #include "database/trial.h"
 
 #include <dlfcn.h>
@@ -195,8 +196,12 @@ static void initialize_process(const char *engine)
         switch_to_user(context.settings.user, engine);
         data_unit_load_environment();
         umask(077);
+        int r = data_target_load(&context);
+        if (r != 0)
+                exit_with_error("cannot read the file replay-target beside %s: %s", context.settings.memory,
+                                data_error_text(-r));
         load_engine(engine);
-        int r = data_state_load(&context.settings, &context.persistent);
+        r = data_state_load(&context.settings, &context.persistent);
         if (r != 0)
                 exit_with_error(
                         "cannot load the replication state from %s: %s", context.settings.memory,

@@ -7,6 +7,7 @@
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/engine/exec/action.h"
+#include "resource/engine/sentinel.h"
 #include "resource/types/service/service.h"
 
 #include <signal.h>
@@ -61,12 +62,15 @@ void unit_processes_update(struct service_resource *s, const struct systemd_unit
         if (p->exist)
                 p->waiter =
                         resource_cgroup_waiter_new(s->r.context->setup.loop, p->cgroup, on_cgroup_empty, s);
+        if (p->exist && s->r.state != RESOURCE_STOPPED)
+                sentinel_add_program(&s->r, p->cgroup);
         if (p->active_since != state->active_since)
                 p->seen_at = INSTANT_LONG_AGO;
         p->active_since = state->active_since;
         if (is_settled && p->exist && p->seen_at.us == 0)
                 p->seen_at = instant_now();
-        if (!is_settled || p->exist || p->seen_at.us == 0) {
+        /* While the unit is "running", systemd watches its main process, which might have left the cgroup. */
+        if (!is_settled || strcmp(state->sub, "exited") != 0 || p->exist || p->seen_at.us == 0) {
                 p->gone_at = INSTANT_LONG_AGO;
                 cancel_status_action(p);
         } else if (p->gone_at.us == 0) {
@@ -122,16 +126,38 @@ void unit_processes_check_daemon(struct service_resource *s)
                 loop_timer_set(s->retry_timer, CONFIRMATION_DELAY);
         else if (missing.us < timeout.us && proc_is_package_manager_running())
                 loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+        else if (s->r.sockets.has_listened)
+                conclude(s, true);
         else if (c->init_script[0] && !has_outlived_start)
                 ask_init_script(s);
         else
                 conclude(s, c->is_forking || (c->is_oneshot && has_outlived_start));
 }
 
+/* With KillMode=process, a unit such as cron or containerd keeps its jobs through a restart. An init script has not
+ * chosen that mode, and the leftovers might be the cause of a hang, or of another failure soon after a restart. */
+static bool may_spare_leftovers(const struct service_resource *s)
+{
+        /* A unit that needed no stop command has gone down by itself. */
+        instant spared_at = s->processes.spared_at;
+        bool is_repeated =
+                !s->command_sent && spared_at.us &&
+                span_between(spared_at, instant_now()).us < span_multiply(s->r.config.start_timeout, 2).us;
+
+        return !is_repeated && !s->command.init_script[0] && !s->r.hung_checks &&
+               resource_restarts_in_place(&s->r);
+}
+
 void unit_processes_stop_leftovers(struct service_resource *s)
 {
         struct unit_processes *p = &s->processes;
 
+        if (may_spare_leftovers(s)) {
+                p->spared_at = instant_now();
+                s->r.has_spared_processes = true;
+                resource_report(&s->r, RESOURCE_EV_STOPPED, "%s", "");
+                return;
+        }
         if (p->terminate_at.us == 0)
                 p->terminate_at = instant_add(instant_now(), EXIT_GRACE);
         loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
