@@ -119,7 +119,7 @@ void cli_check_state(const struct config *c, const char *socket)
                 return;
         inspect_request_add_storage(request, c);
         json_auto_t *inventory = geteuid() == 0 ? take_inventory(request) : NULL,
-                    *answer = cli_request_quietly(socket, "status");
+                    *answer = socket ? cli_request_quietly(socket, "status") : NULL;
         const json_t *findings = json_object_get(inventory, "findings"),
                      *status = json_object_get(answer, "view"),
                      *problems = json_has_string(status, "cluster", c->cluster)
