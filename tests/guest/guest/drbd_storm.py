@@ -65,6 +65,7 @@ class DrbdStorm(SharedStorm):
     """`faults` of them, chosen by `seed`; back within `bound` seconds after each."""
 
     LASTS = [0.3, 1.0, 2.5, 5.0]  # the last ones are longer than any lease
+    FILLED = "/guest-data"
     EACH = 10  # faults, after which the rows are counted
 
     def __init__(self, lab, seed, bound=120, say=lambda text: None, make=None):
@@ -72,13 +73,16 @@ class DrbdStorm(SharedStorm):
         self.lab, self.random, self.bound, self.say = lab, random.Random(seed), bound, say
         self.disks, self.faults, self.writer, self.direct, self.file, self.pair = {}, [], None, [], None, self
         self.power = None  # nobody switches anybody off
-        self.witness = Witness(lab)
         self.address = lab.floating()
+        self.cluster = self.make_cluster(make)
+        self.deaths = {name: [] for name in self.cluster.nodes}
+
+    def make_cluster(self, make):
+        self.witness = Witness(self.lab)
         names = ["alpha", "beta"]
-        self.cluster = Pair(lab, [self.machine(make, name) for name in names], self.prepare, arbiter=self.witness.arbiter(),
-                            groups=[TEXT % (", ".join(names), database("/guest-data"), self.address)],
-                            timing={"heartbeat": "400ms", "dead": "2s", "start-wait": "2s"})
-        self.deaths = {name: [] for name in names}
+        return Pair(self.lab, [self.machine(make, name) for name in names], self.prepare, arbiter=self.witness.arbiter(),
+                    groups=[TEXT % (", ".join(names), database("/guest-data"), self.address)],
+                    timing={"heartbeat": "400ms", "dead": "2s", "start-wait": "2s"})
 
     def machine(self, make, name):
         self.disks[name], state = (os.path.join(self.lab.directory, name + suffix) for suffix in (".data", ".state"))
@@ -159,10 +163,10 @@ class DrbdStorm(SharedStorm):
 
     def disk_full(self, node):
         """Of whoever has it mounted."""
-        self.in_guest(node, "mountpoint -q /guest-data && for size in 1M 4k 4k; do dd if=/dev/zero bs=$size >>/guest-data/filler; done")
+        self.in_guest(node, "cd %s && mountpoint -q . && for size in 1M 4k 4k; do dd if=/dev/zero bs=$size >>filler; done" % self.FILLED)
 
         def remove_filler():
-            return any(n.machine.run("mountpoint -q /guest-data && rm -f /guest-data/filler", timeout=120, check=False).returncode == 0
+            return any(n.machine.run("cd %s && mountpoint -q . && rm -f filler" % self.FILLED, timeout=120, check=False).returncode == 0
                        for n in self.cluster.nodes.values() if n.machine.powered)
         # While the group moves, no node has the file system mounted.
         return lambda: wait_for(remove_filler, self.bound, "a node has the file system mounted", 0.5)

@@ -11,6 +11,8 @@ from .drbd_storm import STATE, DrbdStorm, Pair
 from .guest import Guest
 
 DATA = STATE + "/srv"
+# The guests see the directories of the host's packages, which their servers do not use.
+CLUSTER = {**SLOW, "accept": "state-not-replicated"}
 
 
 def make_guest(lab, name, memory=192, disk_size="400M", spare_size="200M", content=None):
@@ -34,13 +36,13 @@ class VolumePair(Pair):
 
         self.witness = Witness(lab)
         super().__init__(lab, [make_guest(lab, name, **machine) for name in ("alpha", "beta")], prepare_all,
-                         arbiter=self.witness.arbiter(), groups=groups, timing=SLOW)
+                         arbiter=self.witness.arbiter(), groups=groups, timing=CLUSTER)
         self.witness.serve("lab", self.key_path)
         self.witness.start()
 
     def write_groups(self, name, *groups):
         """The guest writes the file, because its cache would hide a change by the host."""
-        self.text = self.compose(SLOW, self.witness.arbiter(), groups, "")
+        self.text = self.compose(CLUSTER, self.witness.arbiter(), groups, "")
         self.machine(name).run("cat >%s <<'END'\n%sEND\nsync %s" % (self.config_path(name), self.text, self.config_path(name)))
 
     def change(self, *groups, node="alpha", check=True):
