@@ -59,6 +59,8 @@ links, holes, ACLs, extended attributes, and the flags *a*, *A*, *d*, *D*, *i* a
 copy. Until the copy is complete, *haven health* reports *volume-incomplete*, and the group runs only on that node. If that node is lost
 while a further path is being added, remove the path from *paths* to run the group without its files.
 
+After *haven apply --confirm*, no path is moved until *haven confirm*. Any other rollback that would remove a volume with data is refused.
+
 If the files do not fit, or a process outside the group writes to them, the services keep using the original directory. haven reports
 *volume-failing*, and tries again. A power cut at any step loses nothing.
 
@@ -81,7 +83,7 @@ directory on the standby stays empty. The group must be running.
 
 haven refuses to remove or rename a volume, or its group, while the volume holds a path. First remove the setting *paths* while both nodes
 are online, and wait until *haven status* shows the volume as *empty*. The backing store remains after the section is removed, and is used
-again if the section returns.
+again if the section returns. haven itself cannot be uninstalled while a volume holds a path, and purging it deletes no backing store.
 
 # FILES
 

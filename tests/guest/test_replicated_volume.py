@@ -15,8 +15,8 @@ pytestmark = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 REDIS, UPLOADS = DATA + "/redis", DATA + "/uploads"
 
 
-def files_group(lab, settings=None):
-    return group_text("files", "" if settings is None else "volume files { %s }" % settings,
+def files_group(lab, settings=None, mirror=""):
+    return group_text("files", mirror if settings is None else "volume files { %s }" % settings,
                       'process db { command = "%s" }' % database(REDIS), "address %s/24 { device = front }" % lab.floating())
 
 
@@ -26,9 +26,10 @@ def set_paths(c, *paths, size="48M"):
 
 @pytest.fixture(scope="module")
 def adopted(request):
-    """The volume is added while the group runs on the second node. The first node has older files."""
+    """The volume replaces a mirror while the group runs on the second node."""
     with Lab(keep=request.config.getoption("--keep"), memory=True) as lab:
-        pair = VolumePair(lab, [files_group(lab)], lambda guest: guest.run("mkdir -p %s %s" % (REDIS, UPLOADS)), memory=256)
+        pair = VolumePair(lab, [files_group(lab, mirror="mirror %s { }" % REDIS)],
+                          lambda guest: guest.run("mkdir -p %s %s" % (REDIS, UPLOADS)), memory=256)
         pair.start(timeout=180)
         pair.order("move", "files", "beta")
         pair.rows = Rows(lab.add_client(), lab.floating(), pause=0.2)
@@ -154,12 +155,7 @@ def test_a_node_that_has_lost_its_backing_file_gets_a_new_copy(c):
     c.order("move", "files", c.standby)
 
 
-def test_a_volume_can_be_removed_only_when_it_is_empty(c):
-    assert "because it holds data" in c.change(files_group(c.lab), node=c.standby, check=False).stderr
-    c[c.standby].stop()
-    c[c.standby].start()
-    c.wait_command(c.standby, "grep UpToDate/UpToDate /proc/drbd")
-
+def remove_volume(c):
     c.change(files_group(c.lab, ""), node=c.standby)
     for name in c.nodes:
         c.wait_command(name, "test ! -e %s/haven-data/files.files/volume-in-use" % STATE)
@@ -171,7 +167,35 @@ def test_a_volume_can_be_removed_only_when_it_is_empty(c):
         c.wait_command(name, 'test -z "$(losetup)" && ! grep drbd /proc/mounts')
     assert c.machine(c.active).run("pidof redis-server").stdout == server
 
+
+def test_a_volume_can_be_removed_only_when_it_is_empty(c):
+    assert "because it holds data" in c.change(files_group(c.lab), node=c.standby, check=False).stderr
+    c[c.standby].stop()
+    c[c.standby].start()
+    c.wait_command(c.standby, "grep UpToDate/UpToDate /proc/drbd")
+
+    remove_volume(c)
+
+    c.write_groups("alpha", files_group(c.lab, "paths = " + REDIS))
+    c["alpha"].haven("apply", "--confirm", "45s", c.config_path("alpha"), timeout=120)
+    c.wait(lambda: "waiting for 'haven confirm'; the files" in c[c.active].haven("status").stdout, "the volume is set up")
+    for name in c.nodes:
+        c.wait_command(name, 'test -z "$(losetup)"')
+    c.rows.check()
+
     set_paths(c, REDIS)
     c.wait_command(c.active, "mountpoint " + REDIS)
     c.wait_synchronous()
     c.order("move", "files", c.standby)
+
+
+def test_a_second_volume_of_a_group_starts_with_the_printed_commands(c):
+    remove_volume(c)
+    for guest in c.machines():
+        guest.run("rm -r %s/haven-data/files.files" % STATE)
+    set_paths(c, REDIS)
+    remedy = c.wait(lambda: re.search("own files, run [^\"]*", c.haven("health", "--json", check=False).stdout), "health names a remedy")
+    c.rows.wait_more(c.story)
+    for command in re.findall("'haven (.*?)'", remedy.group(0)):
+        c.order(*command.split())
+    assert c.wait_synchronous()[0] == c.active

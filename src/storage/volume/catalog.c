@@ -332,6 +332,8 @@ static void copy_in(const struct catalog *c, struct local_path *p)
 
         refuse_other_mounts(p->path, false);
         copy_while_in_use(c, p->path, from, to);
+        /* A reload that removes the volume must be refused well before the switch begins. */
+        store_set_in_use(c->volume, true);
 }
 
 static void copy_out(const struct catalog *c, struct local_path *p)

@@ -58,6 +58,8 @@ static const char *describe_preparation(const struct volume_resource *v)
                                                   : "waiting for the other node, to choose the size";
         if (v->r.state == RESOURCE_STARTED && !v->own.is_mounted)
                 return "setting up DRBD; the files are still only on this node";
+        if (v->own.incoming > 0 && volume_awaits_confirmation(v))
+                return "waiting for 'haven confirm'; the files are still only on this node";
         return v->own.incoming > 0 ? "copying files into the volume; they are still only on this node" : NULL;
 }
 

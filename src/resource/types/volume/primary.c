@@ -5,8 +5,10 @@
 #include "resource/types/volume/volume_internal.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
+#include "state/paths.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -140,6 +142,11 @@ static void on_flush_ended(struct volume_resource *v, int status, const char *ou
 
 /* --- Moving paths --- */
 
+bool volume_awaits_confirmation(const struct volume_resource *v)
+{
+        return access(PATH_FORMAT("%s/" PATH_APPLY_DEADLINE, v->r.context->setup.run_dir), F_OK) == 0;
+}
+
 static void record_transfer_result(struct volume_resource *v, span retry_delay)
 {
         if (v->step.error[0] && !v->transfer_error[0])
@@ -212,7 +219,7 @@ void volume_step_as_primary(struct volume_resource *v)
         else if (v->phase == PHASE_PAUSE)
                 pause_services(v);
         else if (v->phase == PHASE_SERVE && v->own.incoming + v->outgoing > 0 && !v->r.maintenance &&
-                 instant_reached(instant_now(), v->copy_due))
+                 instant_reached(instant_now(), v->copy_due) && !volume_awaits_confirmation(v))
                 (void)volume_job_start(&v->step, "copy", SPAN_ZERO, on_copied);
 }
 

@@ -115,6 +115,8 @@ void volume_fail(struct volume_resource *v, const char *why);
 /* Records for the next haven-core whether the services run although the volume is not mounted yet. */
 void volume_set_joining(const struct volume_resource *v, bool joining);
 bool volume_is_joining(const struct volume_resource *v);
+/* Returns true while `haven apply --confirm` might undo the configuration. No path is moved until then. */
+bool volume_awaits_confirmation(const struct volume_resource *v);
 /* Returns true if the cluster expects data that neither node has, because the group has had other replicated data. */
 bool volume_awaits_choice(const struct volume_resource *v);
 

@@ -78,7 +78,8 @@ static bool find_unusable_path(const struct mount_table *t, const char *path,
         else if (strcmp(path, real) != 0)
                 text_format(text, OBSTACLE_TEXT_SIZE, "%s leads through a symbolic link; list %s instead",
                             path, real);
-        else if (other)
+        /* The read-only mount of a mirror is on the same device, and ends with the mirror. */
+        else if (other && stat(PATH_FORMAT("%s/..", path), &st) == 0 && st.st_dev != other->device)
                 text_format(text, OBSTACLE_TEXT_SIZE,
                             "%s is a mount point, which cannot be moved; list the directories in it instead",
                             other->point);
