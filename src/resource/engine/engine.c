@@ -6,8 +6,11 @@
 #include "base/text.h"
 #include "config/resource/ocf.h"
 #include "director/director.h"
+#include "resource/engine/exec/action.h"
 #include "resource/engine/group/group_internal.h"
+#include "resource/engine/hang/monitor.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/engine/sentinel.h"
 #include "resource/types/address/bgp_daemon.h"
 #include "resource/types/database/data_helper.h"
 #include "resource/types/database/database.h"
@@ -122,6 +125,7 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
                 return -ENOMEM;
         e->context.setup = *setup;
         e->context.lease_end = INSTANT_NEVER;
+        sentinel_init(&e->context);
         nonlocal_bind_reset_after_crash(&e->context);
         e->creating_groups = true;
         e->deferred_report_timer = loop_timer_new(setup->loop, report_ineligible_resources, e);
@@ -151,6 +155,8 @@ void engine_free(struct engine *e)
         for (size_t i = 0; i < e->group_count; i++)
                 resource_group_free(e->group[i]);
         prerequisites_free(e->check_users);
+        action_free(e->context.sentinel.start);
+        socket_monitor_free(e->context.socket_monitor);
         final_stop_free_all(&e->context);
         crm_tools_free(e->context.crm_tools);
         while (e->context.stopping_databases) {
@@ -602,6 +608,34 @@ void engine_forbid_restarts(struct engine *e, int group, bool forbidden)
         engine_group(e, group)->restarts_forbidden = forbidden;
 }
 
+bool resource_is_on_trial(const struct resource *r)
+{
+        for (const struct resource_group *g = r->context->groups; g; g = g->next)
+                if (strcmp(g->name, r->group) == 0)
+                        return g->restarts_forbidden;
+        return false;
+}
+
+bool resource_restarts_in_place(const struct resource *r)
+{
+        bool stays = false;
+
+        for (const struct resource_group *g = r->context->groups; g; g = g->next)
+                for (size_t i = 0; i < g->count; i++) {
+                        if (g->resource[i]->pause != RESOURCE_PAUSE_NONE)
+                                return false;
+                        stays |= g->resource[i] == r && (g->state == GROUP_UP || group_is_coming_up(g));
+                }
+        return stays && !r->config.stopped;
+}
+
+static bool delays_verification(const struct resource_group *g, const struct resource *r)
+{
+        if (r->state != RESOURCE_STARTED)
+                return !group_runs_without(g, r);
+        return r->crashes > 0 && !config_resource_is_independent(&r->config);
+}
+
 enum engine_progress engine_get_progress(const struct engine *e, int group)
 {
         const struct resource_group *g = engine_group(e, group);
@@ -609,13 +643,14 @@ enum engine_progress engine_get_progress(const struct engine *e, int group)
         if (g->state != GROUP_UP || !g->was_fully_started || g->reload_queued || g->stop_queue_count > 0)
                 return ENGINE_PROGRESS_NOT_UP;
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->state != RESOURCE_STARTED && !group_runs_without(g, g->resource[i]))
+                if (delays_verification(g, g->resource[i]))
                         return ENGINE_PROGRESS_NOT_UP;
         return group_lacks_needed_resource(g) ? ENGINE_PROGRESS_UP_IN_PART : ENGINE_PROGRESS_UP;
 }
 
 void engine_report_problems(struct engine *e, const struct problem_sink *to)
 {
+        socket_monitor_report_problems(&e->context, to);
         prerequisites_check_users(&e->check_users, &e->context, to);
         for (size_t g = 0; g < e->group_count; g++) {
                 const struct config_group *group = &e->context.setup.config->group[g];
