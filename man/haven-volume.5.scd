@@ -79,7 +79,8 @@ accounts that own files, those with the lowest IDs.
 # REMOVING A PATH OR THE VOLUME
 
 When a path is removed from *paths*, haven copies its current data back to the own disk of the active node, in the same two steps. The
-directory on the standby stays empty. The group must be running.
+directory on the standby stays empty. The group must be running. If you list the path again before the copy is complete, the partial
+copy remains in *.*_BASENAME_*.haven/returning*, and can be deleted.
 
 haven refuses to remove or rename a volume, or its group, while the volume holds a path. First remove the setting *paths* while both nodes
 are online, and wait until *haven status* shows the volume as *empty*. The backing store remains after the section is removed, and is used
