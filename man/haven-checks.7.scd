@@ -25,6 +25,9 @@ After a group has started, no failure counts until the check has been up once, o
 *process*, *script* and *ocf* resources. A lower *start-timeout* thus undoes a bad switchover sooner. Health is critical if a check is still
 failing 25s after the outage began. With *report-only*, only a refused connection or a late response is ignored.
 
+If a failed check has caused a restart, only those two failures are ignored for that long. Any other counts again after twice the time that
+the checks needed to pass at the previous start, so a restart that does not help delays the failover little.
+
 ## Slow services
 
 Without a *timeout* setting, a correct response within 10s is a success. If responses keep taking longer than the default timeout, haven

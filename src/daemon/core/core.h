@@ -126,8 +126,9 @@ struct core {
                 uint8_t unready_checks; /* bit i: check i has failed in the startup grace period */
                 char unready_text[160]; /* the last such failure */
                 uint8_t passed_on_node; /* as `passed_checks`, but a local restart does not reset it */
-                bool restarted;         /* see struct check_history */
-                bool failed_in_start;   /* a resource has failed since the latest start or resumption began */
+                span warm_up;         /* how long the checks needed to pass after the last successful start */
+                bool restarted;       /* see struct check_history */
+                bool failed_in_start; /* a resource has failed since the latest start or resumption began */
                 /* bit i: the group keeps running although check i is down, because moving it cannot help */
                 uint8_t tolerated_checks;
                 bool had_failure_record; /* for this node, at the last core_health_update() */

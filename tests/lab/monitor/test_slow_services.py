@@ -104,6 +104,23 @@ def test_failures_during_the_start_restart_nothing_but_are_critical(lab, cluster
     assert count(c, HARM) == before
 
 
+@pytest.mark.parametrize("warm_up", [0, 15])
+def test_useless_restart_delays_the_failover_by_twice_the_last_warm_up(lab, cluster, warm_up):
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    start(c)
+    c.haven("stop", "web", "--wait")
+    pages.set_mode(control(lab), "error")
+    c.haven("start", "web")
+    sleep(warm_up)
+    pages.set_mode(control(lab), "")
+    wait_check(c["alpha"], " up ")
+    pages.set_mode(control(lab), "error")
+    wait_for(lambda: count(c, {"group-restarted"}), FAILURE, "the restart")
+    sleep(max(0, 2 * warm_up - 2))
+    assert count(c, {"group-failed"}) == 0
+    wait_for(lambda: count(c, {"group-failed"}), FAILURE + 4, "the restart has not helped")
+
+
 def test_a_maintenance_page_is_excused_for_ten_minutes(lab, cluster):
     c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
     before = start(c)

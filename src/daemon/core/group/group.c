@@ -420,6 +420,13 @@ static void report_stall(struct core *core, int group, const struct config_check
                                  is_stalled ? &target : NULL);
 }
 
+/* Returns whether the check was down before the group's restart, and has had twice the time that the last start took. */
+static bool has_outlasted_restart(const struct group_runtime *r, int check)
+{
+        return r->down_checks & r->passed_on_node & 1U << check &&
+               instant_reached(instant_now(), instant_add(r->at, span_multiply(r->warm_up, 2)));
+}
+
 /* A server that is still starting can fail in any way: a proxy, for example, answers with an error. A check that only
  * reports has no reason to hide such an answer. */
 static bool excuse_during_start(struct core *core, int group, const struct config_check *check,
@@ -427,11 +434,12 @@ static bool excuse_during_start(struct core *core, int group, const struct confi
 {
         struct group_runtime *r = &core->started[group];
         int index = (int)(check - core->config->group[group].check);
+        bool is_silent = result->reason == REASON_REFUSED || result->reason == REASON_RESPONSE_TIMEOUT;
 
         if (!core_check_in_startup_grace(core, group, index))
                 return false;
-        if (check->report_only)
-                return result->reason == REASON_REFUSED || result->reason == REASON_RESPONSE_TIMEOUT;
+        if (check->report_only || has_outlasted_restart(r, index))
+                return is_silent;
         r->unready_checks |= (uint8_t)(1U << index);
         text_copy(r->unready_text, sizeof(r->unready_text), text);
         return true;
@@ -473,6 +481,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 core_log_event(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text);
                 break;
         case CHECK_STATE_UP:
+                if (core_check_in_startup_grace(core, group, (int)(check - g->check)))
+                        core->started[group].warm_up = span_between(core->started[group].at, instant_now());
                 core->started[group].passed_checks |= bit;
                 core->started[group].passed_on_node |= bit;
                 log_check_change(core, group, (int)(check - g->check), true, text);
