@@ -139,6 +139,7 @@ def test_a_check_that_is_still_down_counts_after_maintenance(cluster, scope):
     c.start()
     c.wait_group("app", "alpha")
     wait_healthy(c)
+    wait_for(lambda: " up " in c["alpha"].haven("checks", check=False).stdout, CHECK_FAILURE, "the check has passed, which ends the start")
     c.haven("maintenance", *scope, "on", node="alpha")
     c.machine("alpha").run("touch", "/run/broken")
     wait_problem(c, "group-check-down", group="app")
