@@ -114,6 +114,7 @@ def test_data_that_was_converted_for_a_new_release(copies):
     d.as_postgres("alpha", "sh", "-c", "cd %s && rm main/standby.signal && echo >main/postgresql.auto.conf && "
                   "%s/pg_upgrade -b %s -B %s -d main -D new -s /srv && cp main/*.conf new" % (HOME + "/lab", *[PROGRAMS] * 3))
     reload_all(d.c, text.replace("data = " + DATA, "data = " + new) + OTHER_GROUP)
+    d.c.haven("start", "db")
     wait_for(lambda: "haven move db alpha --accept-loss" in d.c.haven("status", check=False).stdout, 60, "what to type is said")
     d.c.haven("move", "db", "alpha", "--accept-loss")
     d.wait_current()
