@@ -165,6 +165,10 @@ enum data_step_result maria_step_to_shutdown(struct data_context *d)
             d->observed.role == DATA_ROLE_PRIMARY && m->signaled_pid != m->state.pid &&
             !maria_is_suspension_guarded(d))
                 return maria_demote(d) == DATA_STEP_FAILED ? DATA_STEP_FAILED : DATA_STEP_PENDING;
+        /* If a replica takes over after all, an interrupted commit would cost this node a full copy. */
+        if (maria_is_suspension_guarded(d) && m->signaled_pid != m->state.pid && m->state.responsive &&
+            maria_lock_writes(d))
+                maria_disconnect_clients(m);
         data_set_status(d, "the server is shutting down");
         return maria_stop_server(d);
 }
