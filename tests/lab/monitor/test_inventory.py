@@ -137,6 +137,14 @@ def test_configuration_of_a_packaged_document_root_is_found(server):
     assert set(inventory(server, "web")["configuration"]) >= {"/etc/web.conf", "/etc/shop/main.conf", "/etc/shop.ini"}
 
 
+def test_files_of_another_package_are_not_state(server):
+    server.sh(CONTENTS + "mkdir -p var/lib/shop; touch -d yesterday var/lib/shop/{a,b}.php\n" + DEB + "\nchown -R app /var/lib/shop")
+    start_script(server, "web", "true", "User=app")
+    assert state(inventory(server, "web")) == set()
+    server.sh("echo x >/var/lib/shop/upload; touch -d yesterday /var/lib/shop/upload")
+    assert state(inventory(server, "web")) == {"/var/lib/shop"}
+
+
 def test_search_of_a_large_tree_continues_in_later_runs(server):
     start_script(server, "app", "true", "User=app")
     server.sh("mkdir /var/big; cd /var/big; mkdir -p {1..8}/{1..1000}; install -d -o app {1..8}/500/own; echo x | tee {1..8}/500/own/x")

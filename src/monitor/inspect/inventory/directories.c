@@ -83,7 +83,7 @@ static bool is_data_file(const struct examination *x, const char *path, const st
         if (open)
                 return json_is_true(open);
         return (st->st_size > 0 || inventory_has_user(x->program->accounts, st->st_uid)) &&
-               !json_object_get(x->program->package_paths, path) && is_written_by_program(x, path, st);
+               is_written_by_program(x, path, st) && !inventory_is_packaged(x->program, path, st);
 }
 
 static bool is_state(const json_t *directories, const char *path)

@@ -18,6 +18,8 @@ json_t *inventory_describe_account(const struct program *p, const char *name);
 
 /* software.c. Fills in `packages` and `package_paths`. */
 void inventory_find_packages(const struct inspection *in, struct program *p);
+/* Returns whether any package has shipped this file in /etc, /srv or /var. */
+bool inventory_is_packaged(const struct program *p, const char *path, const struct stat *st);
 /* Returns whether the path is in /etc, and can belong to one program. */
 bool inventory_is_own_configuration(const char *path);
 /* Returns {PATH: true} of the configuration files and directories of the program's packages. */

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define CODE_SIZE_MAX   (4 << 20)
+#define ANSWERS_MAX     100
 #define EMBEDDED_MAX    200
 #define PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 /* These paths describe the machine, or a package puts files there for other programs than its own. */
@@ -65,6 +66,31 @@ void inventory_find_packages(const struct inspection *in, struct program *p)
         {
                 packages_add_paths(name, p->package_paths);
         }
+}
+
+bool inventory_is_packaged(const struct program *p, const char *path, const struct stat *st)
+{
+        static json_t *shipped; /* the paths of the packages that were found before */
+        json_t *answers = inspect_ensure_object(p->memory, "shipped"), *unused;
+        const char *name;
+
+        if (json_object_get(p->package_paths, path))
+                return true;
+        if (st->st_mtime >= st->st_ctime) /* A shipped file has the time at which its package was built. */
+                return false;
+        if (!shipped)
+                shipped = json_object();
+        if (json_object_get(shipped, path) || !text_is_sanitized(path))
+                return json_object_get(shipped, path);
+        if (json_object_size(answers) > ANSWERS_MAX)
+                json_object_clear(answers);
+        json_auto_t *files = json_pack("{s:b}", path, true);
+        json_t *packages = find_owners(inspect_ensure_object(answers, path), files, false);
+        json_object_foreach(packages, name, unused)
+        {
+                packages_add_paths(name, shipped);
+        }
+        return json_object_get(shipped, path);
 }
 
 bool inventory_is_own_configuration(const char *path)
