@@ -59,7 +59,8 @@ links, holes, ACLs, extended attributes, and the flags *a*, *A*, *d*, *D*, *i* a
 copy. Until the copy is complete, *haven health* reports *volume-incomplete*, and the group runs only on that node. If that node is lost
 while a further path is being added, remove the path from *paths* to run the group without its files.
 
-After *haven apply --confirm*, no path is moved until *haven confirm*. Any other rollback that would remove a volume with data is refused.
+After *haven apply --confirm*, no path is moved until a minute after *haven confirm*.
+Any other rollback that would remove a volume with data is refused.
 
 If the files do not fit, or a process outside the group writes to them, the services keep using the original directory. haven reports
 *volume-failing*, and tries again. A power cut at any step loses nothing.

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #define COPY_RETRY_DELAY   span_s(10)
+#define ROLLBACK_TIME      span_s(60)
 #define SWITCH_DELAY_MAX   span_s(24 * 3600)
 #define SWITCH_DELAY_RATIO 6
 
@@ -200,6 +201,9 @@ static void pause_services(struct volume_resource *v)
 
 void volume_step_as_primary(struct volume_resource *v)
 {
+        /* When a change expires, its deadline disappears some time before the reload that undoes the change. */
+        if (volume_awaits_confirmation(v))
+                v->copy_due = instant_add(instant_now(), ROLLBACK_TIME);
         if (v->own.size == 0 || !may_promote(v) || !start_part(v, v->drbd))
                 return;
         if (v->phase == PHASE_FORMAT) {
@@ -219,7 +223,7 @@ void volume_step_as_primary(struct volume_resource *v)
         else if (v->phase == PHASE_PAUSE)
                 pause_services(v);
         else if (v->phase == PHASE_SERVE && v->own.incoming + v->outgoing > 0 && !v->r.maintenance &&
-                 instant_reached(instant_now(), v->copy_due) && !volume_awaits_confirmation(v))
+                 instant_reached(instant_now(), v->copy_due))
                 (void)volume_job_start(&v->step, "copy", SPAN_ZERO, on_copied);
 }
 
