@@ -94,6 +94,22 @@ static void test_owner_out_of_service(struct scenario_context *s)
         scenario_expect_holder(s, 0, ALPHA);
 }
 
+static void test_owner_out_of_service_beside_degraded_nodes(struct scenario_context *s)
+{
+        scenario_issue_command(s, COMMAND_STANDBY, 0, GAMMA, SPAN_ZERO);
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect_holder(s, 0, ALPHA);
+        world_set_degraded(s->w, BETA, 0, true);
+        scenario_run_for(s, span_s(1));
+        world_set_out_of_service(s->w, ALPHA, 0, true);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, BETA);
+        world_reset_stats(s->w);
+        world_set_out_of_service(s->w, BETA, 0, true);
+        scenario_run_for(s, RECOVERY_TIME);
+        scenario_expect(s, world_start_count(s->w, 0) == 0, "the group moved although that could not help");
+}
+
 static void test_owner_out_of_service_while_starts_fail(struct scenario_context *s)
 {
         fail_over_to_last_node(s, 0);
@@ -409,6 +425,9 @@ const struct scenario scenarios_recovery[] = {
         {"retry-database-leaves-cut-off-node",
          "a failure record does not keep a database on a node that serves no clients",
          RECOVERY_CONFIG(.replicated = 1), test_owner_out_of_service},
+        {"retry-stopped-database-prefers-degraded-node",
+         "a degraded replica takes over from a node that serves no clients", RECOVERY_CONFIG(.replicated = 1),
+         test_owner_out_of_service_beside_degraded_nodes},
         {"retry-continues-beside-cut-off-node",
          "a group on a node that serves no clients is retried elsewhere, at a limited rate",
          RECOVERY_CONFIG(), test_owner_out_of_service_while_starts_fail},

@@ -476,17 +476,28 @@ static struct placement make_placement(uint8_t node, enum placement_reason why)
         return (struct placement){.to = node, .reason = why};
 }
 
+/* A node that is out of service gives way to one that is merely degraded, unless only the former can have the
+ * provider's address. It also gives way to a node whose only defect is a failure record. */
+static struct node_key find_serving_node(const struct placement_context *ctx, const struct colocation_unit *u,
+                                         struct node_key out_of_service)
+{
+        struct node_key degraded =
+                find_best_node(ctx, u, placement_nodes_out_of_service(ctx->q, u->groups), TIER_DEGRADED);
+        struct node_key retry =
+                find_best_node(ctx, u, nodes_of_any_group(ctx->q->degraded, u->groups), TIER_RETRY);
+
+        if (degraded.tier == TIER_DEGRADED &&
+            degraded_provider_holder(ctx->q, u->groups) != out_of_service.node)
+                return degraded;
+        return retry.tier == TIER_RETRY ? retry : out_of_service;
+}
+
 static struct placement choose_node(const struct placement_context *ctx, const struct colocation_unit *u)
 {
         struct node_key best = find_best_node(ctx, u, 0, TIER_MOVE_TARGET);
 
-        /* A node that is out of service gives way to one whose only defect is a failure record. */
-        if (best.tier == TIER_DEGRADED &&
-            placement_nodes_out_of_service(ctx->q, u->groups) & BIT(best.node)) {
-                struct node_key retry =
-                        find_best_node(ctx, u, nodes_of_any_group(ctx->q->degraded, u->groups), TIER_RETRY);
-                best = retry.tier == TIER_RETRY ? retry : best;
-        }
+        if (best.tier == TIER_DEGRADED && placement_nodes_out_of_service(ctx->q, u->groups) & BIT(best.node))
+                best = find_serving_node(ctx, u, best);
         if (best.tier == TIER_SETTLED && best.node == u->owner)
                 return make_placement(u->owner,
                                       u->move_target == u->owner ? PLACEMENT_MANUAL_MOVE : PLACEMENT_STAYS);

@@ -126,6 +126,17 @@ def test_stopped_unit_stays_stopped(lab, servers, engine):
     assert s.data_files() == files and "group-failed" not in events(s), events(s)
 
 
+def test_stopped_primary_gives_way_to_a_replica_that_has_just_crashed(lab, servers):
+    s = Site(lab, servers, "postgresql")
+    s.sh("alpha", "systemctl kill --signal=KILL UNIT")
+    s.c.wait_group(GROUP, "beta")
+    s.wait_redundant()
+    s.sh("beta", "systemctl stop UNIT")
+    s.c.wait_group(GROUP, "alpha", timeout=5)
+    s.sh("beta", "systemctl start UNIT")
+    s.check()
+
+
 def test_stopped_primary_serves_until_its_replica_has_caught_up(lab, servers):
     s = Site(lab, servers, "postgresql")
     s.c.haven("database", "pause", GROUP, "beta")
