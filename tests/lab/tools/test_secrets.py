@@ -127,7 +127,7 @@ ROUTES = "", "status", "events", "timeline", "checks", "lvs", "explain?group=age
 # The settings with free text that hold no secret, such as names and the paths of keys.
 PUBLIC = """accept base bgp-socket brick ca cert cert-key certificate config data database device directory disk for group host hosts key
     key-prefix lease ldirectord mount path persistence-engine plug pool program programs provider-ca provider-credentials query
-    replication-ca runs-in server-name service socket state type user users""".split()
+    replication-ca runs-in server-name service socket state type user users volume-group""".split()
 FREE_TEXT = "text|string_list|line|string|command|mirror_command|path|file|url|allocated_url|endpoints|headers|environment|sip_uri"
 
 
