@@ -101,13 +101,14 @@ def test_alert_helper_calls_a_webhook(lab):
     assert hook.output().splitlines()[0] == 'ops {"title": "[lab] test of alert chat from alpha"}'
 
 
-def test_inspection_of_a_standby(servers):
+@pytest.mark.parametrize("sample", ["4301bd2a/inspection.txt", "next/inspection.txt"])
+def test_inspection_of_a_standby(servers, sample):
     """The standby is as it was recorded, and then loses what the description of its peer names."""
     c = scenes.application_pair(servers)
     c.server["beta"].wait_up()
     beta = c["beta"]
     beta.sh("systemctl daemon-reload\n" + c.prepare)
-    request, reply = (data.decode() for _, data in recordings.load("4301bd2a/inspection.txt"))
+    request, reply = (data.decode() for _, data in recordings.load(sample))
 
     def inspect():
         return json.loads(beta.machine.run("sh", "-c", "/usr/local/libexec/haven/haven-inspect 3>&1", input=request).stdout)
