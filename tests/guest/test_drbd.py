@@ -97,6 +97,7 @@ def test_the_rows_that_asynchronous_replication_loses_are_reported(pair, rows):
     """The negative control of the previous test."""
     owner, other = pair.roles()
     rows.check()
+    pair.guests[owner].run("kill -STOP $(pidof haven-data)")  # It would restore the options.
     for g in pair.guests.values():  # DRBD refuses protocol A together with haven's fencing policy.
         g.run("drbdadm disk-options --fencing=dont-care files")
     pair.guests[owner].run("drbdadm net-options --protocol=A files")
