@@ -81,6 +81,16 @@ static bool was_last_shutdown_managed(struct data_context *d)
                        : log.st_mtim.tv_nsec >= (long)data.stx_mtime.tv_nsec;
 }
 
+/* A restored copy brings its own fingerprint file, so only this fingerprint in memory reveals it. */
+static char after_own_exit[FINGERPRINT_SIZE];
+
+bool maria_has_data_of_last_run(const struct data_settings *s)
+{
+        char now[FINGERPRINT_SIZE];
+
+        return take_fingerprint(s, now) && strcmp(now, after_own_exit) == 0;
+}
+
 static bool has_stopped_server_run_outside(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -93,6 +103,8 @@ static bool has_stopped_server_run_outside(struct data_context *d)
         if (data_file_error() != NULL)
                 return false;
         m->last_run.pid = 0;
+        if (has_data && own_server_exited)
+                text_copy(after_own_exit, sizeof(after_own_exit), now);
         if (!has_data || strcmp(saved, now) == 0)
                 return false;
         if (known && !own_server_exited && !(is_open(saved) && !is_open(now) && was_last_shutdown_managed(d)))
