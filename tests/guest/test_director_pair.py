@@ -177,6 +177,7 @@ def test_two_directors_that_are_real_servers_share_the_load_and_take_over_from_e
     f.cluster.configure("alpha")
     f.haven("alpha", "reload")
     f.wait_table("alpha", f.made("alpha"))
+    wait_for(lambda: "alpha" in f.share(VIP, 4, 3), 30, "the real server on alpha is back from the standby")
     # a power cut: what the survivor serves goes on
     held = [Held(f.client, VIP) for _ in range(4)]
     alphas = [h for h in held if f.server_of("beta", h) == "alpha"]
