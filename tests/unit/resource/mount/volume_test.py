@@ -186,8 +186,10 @@ def test_a_tree_that_never_rests_is_copied(node):
     for paths in [[node.path], []] * 5:
         with concurrent.futures.ThreadPoolExecutor() as pool:
             copy = pool.submit(node.prepare, *paths)
-            while not copy.done():
+            for _ in range(2000):  # Without a limit, a slow copy lets the tree outgrow the disk.
                 change_at_random(node.path, choice)
+                if concurrent.futures.wait([copy], 0.0001).done:
+                    break
             copy.result()
         before = describe(node.path)
         node.finish(*paths)
