@@ -234,6 +234,24 @@ static void test_best_partial_node_serves(struct scenario_context *s)
         expect_no_failure(s, 3);
 }
 
+static void test_obstacles_rank_partial_nodes(struct scenario_context *s)
+{
+        world_set_obstacle(s->w, 2, 0, OBSTACLE_NO_ROUTE, true);
+        world_set_obstacle(s->w, 1, 0, OBSTACLE_UPGRADED, true);
+        lose_last_complete_node(s);
+        expect_served_by(s, 1);
+}
+
+static void test_worst_obstacle_decides(struct scenario_context *s)
+{
+        world_set_obstacle(s->w, 1, 0, OBSTACLE_NODE_CHECK, true);
+        expect_served_by(s, 0);
+        world_set_obstacle(s->w, 0, 0, OBSTACLE_TOLERATED_CHECK, true);
+        expect_served_by(s, 0);
+        world_set_obstacle(s->w, 0, 0, OBSTACLE_CUT_OFF, true);
+        expect_served_by(s, 1);
+}
+
 static void test_partial_replica_is_promoted(struct scenario_context *s)
 {
         lose_last_complete_node(s);
@@ -317,6 +335,14 @@ const struct scenario scenarios_prerequisites[] = {
          "if no node has all interfaces, the one that lacks the fewest serves the group",
          {.nodes = 3},
          test_best_partial_node_serves},
+        {"partial-obstacles",
+         "among nodes that lack interfaces, one without a default route ranks last",
+         {.nodes = 3},
+         test_obstacles_rank_partial_nodes},
+        {"worst-obstacle",
+         "a node that is cut off from its clients yields to a degraded one",
+         {.nodes = 2},
+         test_worst_obstacle_decides},
         {"partial-database",
          "a replica that lacks an interface is promoted, until a complete node returns",
          {.nodes = 3, .replicated = 1},

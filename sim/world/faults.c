@@ -197,16 +197,22 @@ void world_set_verification(struct world *w, uint8_t node, enum verification ver
         machine_process_event(w, &w->machine[node], &event);
 }
 
+void world_set_obstacle(struct world *w, uint8_t node, uint8_t group, enum obstacle obstacle, bool present)
+{
+        uint32_t *obstacles = &w->machine[node].obstacles[group];
+
+        *obstacles = (*obstacles & ~(1U << obstacle)) | (uint32_t)present << obstacle;
+        machine_report_eligibility(w, &w->machine[node], group);
+}
+
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded)
 {
-        w->machine[node].degraded[group] = degraded;
-        machine_report_eligibility(w, &w->machine[node], group);
+        world_set_obstacle(w, node, group, OBSTACLE_TOLERATED_CHECK, degraded);
 }
 
 void world_set_out_of_service(struct world *w, uint8_t node, uint8_t group, bool out_of_service)
 {
-        w->machine[node].out_of_service[group] = out_of_service;
-        world_set_degraded(w, node, group, out_of_service);
+        world_set_obstacle(w, node, group, OBSTACLE_LOCAL_SERVICE, out_of_service);
 }
 
 void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder)

@@ -346,18 +346,17 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
                                         : world_random_span(w, span_us(100), w->config.start_max),
                                 CLUSTER_EV_STARTED);
         }
-        machine_process_event(w, m,
-                              &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
-                                                      .group = (uint8_t)index,
-                                                      .yes = !m->degraded[g] && !m->not_ready[g],
-                                                      .not_ready = m->not_ready[g],
-                                                      .partial = m->partial[g],
-                                                      .links_down = m->links_down,
-                                                      .out_of_service = m->out_of_service[g],
-                                                      .files_missing = m->backlog[g],
-                                                      .text = m->not_ready[g]  ? "no carrier"
-                                                              : m->degraded[g] ? "a check is down"
-                                                                               : "all is there"});
+        const struct obstacle_facts facts = {.present = m->obstacles[g] | (uint32_t)m->not_ready[g]
+                                                                                  << OBSTACLE_RESOURCE,
+                                             .served = 1,
+                                             .missing = m->partial[g],
+                                             .files_missing = m->backlog[g],
+                                             .links_down = m->links_down};
+        struct cluster_event event = obstacles_make_event(obstacles_rate(&facts), (uint8_t)index,
+                                                          m->not_ready[g]   ? "no carrier"
+                                                          : m->obstacles[g] ? "a check is down"
+                                                                            : "all is there");
+        machine_process_event(w, m, &event);
 }
 
 /* Carries out the state machine's action on the cluster-wide lock, as
@@ -709,7 +708,7 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
         m->seen_leading = false;
         process_step_output(w, m);
         for (uint8_t g = 0; g < w->config.groups; g++)
-                if (m->degraded[g] || m->not_ready[g])
+                if (m->obstacles[g] || m->not_ready[g])
                         machine_report_eligibility(w, m, g);
         machine_report_lock_request(w, m);
         if (w->config.unfence)

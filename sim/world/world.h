@@ -19,6 +19,7 @@
 #pragma once
 
 #include "cluster/cluster.h"
+#include "cluster/placement/obstacles.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -220,6 +221,8 @@ void world_set_verification(struct world *w, uint8_t node, enum verification ver
 void world_set_degraded(struct world *w, uint8_t node, uint8_t group, bool degraded);
 /* Sets whether the node is degraded because it is cut off from the group's clients. */
 void world_set_out_of_service(struct world *w, uint8_t node, uint8_t group, bool out_of_service);
+/* Adds or removes an obstacle that does not keep the group from starting. */
+void world_set_obstacle(struct world *w, uint8_t node, uint8_t group, enum obstacle obstacle, bool present);
 /* Tells the running nodes that a cloud provider routes the group's addresses to `holder`. */
 void world_report_provider_holder(struct world *w, uint8_t group, uint8_t holder);
 /* Sets whether the node lacks a prerequisite of the group: a carrier, an interface or its own address. A

@@ -162,9 +162,9 @@ struct machine {
         /* The first packet that is queued while haven-core is paused: its index in world.slot plus 1, or 0 if
          * there is none. */
         uint32_t waiting;
-        bool degraded[WORLD_GROUPS_MAX], not_ready[WORLD_GROUPS_MAX], backlog[WORLD_GROUPS_MAX];
-        uint8_t partial[WORLD_GROUPS_MAX]; /* see world_set_addresses_missing() */
-        bool out_of_service[WORLD_GROUPS_MAX];
+        bool not_ready[WORLD_GROUPS_MAX], backlog[WORLD_GROUPS_MAX];
+        uint8_t partial[WORLD_GROUPS_MAX];    /* see world_set_addresses_missing() */
+        uint32_t obstacles[WORLD_GROUPS_MAX]; /* see world_set_obstacle() */
         bool links_down;
         bool lacks_storage;
         /* Random additional delay before the supervisor next releases the groups of an expired lease. */

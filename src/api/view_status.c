@@ -5,6 +5,7 @@
 #include "base/duration.h"
 #include "base/instant.h"
 #include "base/parse.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "net/address/tcp_reset.h"
 
@@ -587,9 +588,9 @@ static void print_data_at_risk(const struct styled_output *out, const struct vie
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++) {
                 if (strcmp(p->group, group) != 0)
                         continue;
-                if (strcmp(p->code, "state-not-replicated") == 0)
+                if (problem_is(p, &problem_state_not_replicated))
                         print_line(out->to, indent, "would leave behind: %s", strchrnul(p->object, '/'));
-                else if (strcmp(p->code, "state-saved-at-stop") == 0)
+                else if (problem_is(p, &problem_state_saved_at_stop))
                         print_line(out->to, indent, "would lose: all changes that are not yet saved to %s",
                                    strchrnul(p->object, '/'));
         }

@@ -7,7 +7,7 @@ cluster_sources = files(
   'groups/everywhere.c', 'groups/keep.c', 'groups/failure_policy.c', 'groups/instances.c', 'groups/lock.c', 'groups/maintenance.c',
   'groups/migration.c', 'groups/owner_history.c', 'groups/ownership.c', 'groups/ownership_event.c',
   'groups/remedy.c', 'groups/reports.c', 'groups/restart_with.c', 'groups/start_order.c', 'groups/unconfigured.c', 'placement/assignment.c',
-  'placement/early_probe.c', 'placement/eligibility.c',
+  'placement/early_probe.c', 'placement/eligibility.c', 'placement/obstacles.c',
   'placement/leader_decisions.c', 'placement/placement.c', 'placement/planned.c', 'placement/retry.c', 'placement/what_if.c',
   'replication/mirror_placement.c', 'replication/replication.c', 'consensus/forced_quorum.c',
   'replication/fetch.c', 'replication/handover.c', 'replication/status_text.c', 'replication/sync_set.c', 'status/explain.c',

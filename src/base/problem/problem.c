@@ -25,6 +25,11 @@ enum problem_severity problem_parse_severity(const char *name)
         return SEVERITY_SERVICE_DOWN;
 }
 
+bool problem_is(const struct problem *p, const struct problem_type *type)
+{
+        return strcmp(p->code, type->code) == 0;
+}
+
 int problem_compare(const struct problem *a, const struct problem *b)
 {
         int order = strcmp(a->group, b->group);

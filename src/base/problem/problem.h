@@ -8,6 +8,7 @@
 #pragma once
 
 #include "base/instant.h"
+#include "base/problem/type.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -16,23 +17,6 @@
 #define PROBLEM_NAME_SIZE   32
 #define PROBLEM_OBJECT_SIZE 128
 #define PROBLEM_TEXT_SIZE   256
-
-/* These values are sent to other nodes, so they must not change. */
-enum problem_severity { SEVERITY_WARNING, SEVERITY_REDUNDANCY_LOST, SEVERITY_SERVICE_DOWN };
-
-/* A type of problem. All types are defined in problems.def. */
-struct problem_type {
-        const char *code;
-        enum problem_severity severity;
-        int delay_s; /* Seconds for which the condition must last before the problem counts as confirmed. */
-        /* The problem makes the node unfit as a failover target. The node would probably fail to start the
-         * affected group, or any group if the problem is not specific to one. */
-        bool disqualifies;
-        /* The condition is a lack of information, such as a missing check result. The cluster does not count
-         * as healthy while it lasts, even before the problem is confirmed. */
-        bool unknown;
-        const char *remedy;
-};
 
 /* A condition that needs an operator's attention. The code, group, object and node together identify a
  * problem. */
@@ -80,6 +64,7 @@ void problem_set_remedy(struct problem *p, const char *format, ...) __attribute_
  * optionally followed by a space and a pattern for the name of the object. */
 bool problem_is_accepted(char *const *accepted, const char *code, const char *object);
 
+bool problem_is(const struct problem *p, const struct problem_type *type);
 /* Orders problems by group, object, node and code; 0 means that both are the same problem. */
 int problem_compare(const struct problem *a, const struct problem *b);
 /* Buffer size for problem_format_subject(). */

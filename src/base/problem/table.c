@@ -10,11 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PROBLEM(name, code, severity, ...)                                                                   \
-        const struct problem_type name = {code, SEVERITY_##severity, __VA_ARGS__};
-#include "base/problem/problems.def"
-#undef PROBLEM
-
 struct entry {
         struct problem problem;
         const struct problem_type *type;
@@ -107,7 +102,7 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         e->raised = true;
         e->type = type;
         p->severity = to->warnings_only ? SEVERITY_WARNING : type->severity;
-        p->disqualifies = type->disqualifies && !to->warnings_only;
+        p->disqualifies = problem_type_disqualifies(type) && !to->warnings_only;
         p->confirmed = instant_reached(to->now, instant_add(e->since, span_s(type->delay_s)));
         text_copy(p->remedy, sizeof(p->remedy), type->remedy);
         va_start(args, format);

@@ -25,6 +25,7 @@
 #include "base/system/protection.h"
 #include "cluster/arbiter/fence_arbiter.h"
 #include "cluster/cluster.h"
+#include "cluster/placement/obstacles.h"
 #include "config/config.h"
 #include "monitor/check/checker.h"
 #include "monitor/check/pinger.h"
@@ -44,7 +45,6 @@
  * several events from every group. */
 #define CORE_EVENT_QUEUE_MAX      256
 #define CORE_PENDING_COMMANDS_MAX CLUSTER_PENDING_COMMANDS_MAX
-#define CORE_OBSTACLES_MAX        16
 
 /* The path of a file in the run directory, which is valid until the end of the enclosing block. */
 #define CORE_RUN_PATH(core, name) PATH_FORMAT("%s/%s", (core)->options.run_dir, name)
@@ -134,14 +134,10 @@ struct core {
                 bool had_failure_record; /* for this node, at the last core_health_update() */
                 /* Why this node is unsuitable for the group (group/health.h). */
                 struct group_obstacles {
-                        uint32_t present;               /* bit i: enum obstacle i applies */
-                        char *text[CORE_OBSTACLES_MAX]; /* NULL if absent, or if memory has run out */
-                        bool has_new_text; /* the worst one has a text that is not reported yet */
-                        /* The content of the last CLUSTER_EV_ELIGIBILITY. */
-                        struct eligibility_report {
-                                bool degraded, not_ready, links_down, out_of_service, files_missing;
-                                uint8_t partial;
-                        } reported;
+                        uint32_t present;           /* bit i: enum obstacle i applies */
+                        char *text[OBSTACLE_COUNT]; /* NULL if absent, or if memory has run out */
+                        bool has_new_text;          /* the worst one has a text that is not reported yet */
+                        struct eligibility_report reported;
                 } obstacles;
                 struct group_verification {
                         instant up_since; /* when all resources were last found up; 0 while they are not */

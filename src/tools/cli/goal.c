@@ -4,6 +4,7 @@
 #include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "net/address/tcp_reset.h"
@@ -173,7 +174,7 @@ static enum goal_state evaluate_group_moved(struct goal *goal, const struct view
 static bool explain_waiting_switchover(const struct view *v, const struct view_group *g, char *text)
 {
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
-                if (strcmp(p->code, "data-switchover-waiting") == 0 && strcmp(p->group, g->name) == 0) {
+                if (problem_is(p, &problem_data_switchover_waiting) && strcmp(p->group, g->name) == 0) {
                         text_format(text, GOAL_TEXT_SIZE, "%s cannot move to %s yet: %s; see 'haven health'",
                                     g->name, p->node, p->cause);
                         return true;

@@ -1,6 +1,7 @@
 /* The message for a planned operation that would cause an outage (outage.h). */
 #include "daemon/core/control/outage.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/append.h"
 #include "daemon/core/problems/missing_files.h"
@@ -48,7 +49,7 @@ const char *core_describe_node_obstacle(const struct core *core, const struct cl
 static const char *describe_pin(const struct core *core, const struct cluster_group *g, uint8_t owner)
 {
         const struct problem *p =
-                core_problems_find(core, "data-outside-source", NULL, core->config->node[owner].name);
+                core_problems_find(core, &problem_data_outside_source, NULL, core->config->node[owner].name);
 
         if (p)
                 return p->cause;

@@ -14,7 +14,6 @@
 #include "daemon/core/group/keep.h"
 #include "daemon/core/problems/problems.h"
 
-#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,40 +28,6 @@ static const struct config_check *find_node_check(const struct config_node *n, u
 
 /* --- Obstacles --- */
 
-enum obstacle_rank {
-        LOCAL_RANK_NOT_READY,      /* the group cannot run here */
-        LOCAL_RANK_OUT_OF_SERVICE, /* the group could start, but would serve no clients */
-        LOCAL_RANK_IMPAIRED, /* degraded, even among the nodes that can serve only some of the addresses */
-        LOCAL_RANK_DEGRADED, /* the group runs here only if no other node can run it */
-        LOCAL_RANK_ELIGIBLE
-};
-
-static const enum obstacle_rank obstacle_rank[OBSTACLE_COUNT + 1] = {
-        [OBSTACLE_NO_STORAGE_ACCESS] = LOCAL_RANK_NOT_READY,
-        [OBSTACLE_REPLICA_LAGS] = LOCAL_RANK_NOT_READY,
-        [OBSTACLE_RESOURCE] = LOCAL_RANK_NOT_READY,
-        [OBSTACLE_DATABASE_STOPPED] = LOCAL_RANK_OUT_OF_SERVICE,
-        [OBSTACLE_LOCAL_SERVICE] = LOCAL_RANK_OUT_OF_SERVICE,
-        [OBSTACLE_CUT_OFF] = LOCAL_RANK_OUT_OF_SERVICE,
-        [OBSTACLE_NO_ROUTE] = LOCAL_RANK_IMPAIRED,
-        [OBSTACLE_NODE_CHECK] = LOCAL_RANK_IMPAIRED,
-        [OBSTACLE_DISK_FULL] = LOCAL_RANK_IMPAIRED,
-        [OBSTACLE_OUTDATED] = LOCAL_RANK_IMPAIRED,
-        [OBSTACLE_TOLERATED_CHECK] = LOCAL_RANK_DEGRADED,
-        [OBSTACLE_PROBLEM] = LOCAL_RANK_DEGRADED,
-        [OBSTACLE_DRILL] = LOCAL_RANK_DEGRADED,
-        [OBSTACLE_UPGRADED] = LOCAL_RANK_DEGRADED,
-        [OBSTACLE_READS_PRIMARY] = LOCAL_RANK_DEGRADED,
-        [OBSTACLE_COUNT] = LOCAL_RANK_ELIGIBLE,
-};
-static_assert(OBSTACLE_COUNT <= CORE_OBSTACLES_MAX, "struct group_obstacles has a text for each obstacle");
-
-/* Returns OBSTACLE_COUNT for an empty set. */
-static enum obstacle find_worst_obstacle(uint32_t present)
-{
-        return (enum obstacle)__builtin_ctz(present | 1U << OBSTACLE_COUNT);
-}
-
 bool core_has_obstacle(const struct core *core, int group, enum obstacle obstacle)
 {
         return core->started[group].obstacles.present & 1U << obstacle;
@@ -71,35 +36,6 @@ bool core_has_obstacle(const struct core *core, int group, enum obstacle obstacl
 bool core_health_is_eligible(const struct core *core, int group)
 {
         return !core->started[group].obstacles.present;
-}
-
-/* Returns the value for group_report.partial. A group is worth running if it, or a group that runs with it,
- * has an address that this node can serve. */
-static uint8_t rate_partial_service(const struct core *core, int group)
-{
-        uint32_t present = core->started[group].obstacles.present;
-
-        if (find_worst_obstacle(present) != OBSTACLE_RESOURCE)
-                return 0;
-        struct engine_interfaces own = engine_get_interfaces(core->engine, group);
-        unsigned served = own.served;
-        for (uint64_t left = core->settings->group[group].with &
-                             ~placement_stopped_groups(core->settings, cluster_document(core->cluster));
-             left; left &= left - 1)
-                served += engine_get_interfaces(core->engine, __builtin_ctzll(left)).served;
-        if (own.has_other_obstacle || own.missing == 0 || served == 0)
-                return 0;
-        enum obstacle_rank otherwise =
-                obstacle_rank[find_worst_obstacle(present & ~(1U << OBSTACLE_RESOURCE))];
-        return (uint8_t)((own.missing < PARTIAL_DEGRADED ? own.missing : PARTIAL_DEGRADED - 1) |
-                         (otherwise <= LOCAL_RANK_IMPAIRED ? PARTIAL_DEGRADED : 0));
-}
-
-static bool are_all_addresses_cut_off(const struct core *core, int group)
-{
-        struct engine_interfaces own = engine_get_interfaces(core->engine, group);
-
-        return own.cut_off > 0 && own.cut_off == own.served;
 }
 
 static bool are_all_links_down(const struct core *core)
@@ -117,18 +53,24 @@ static bool are_all_links_down(const struct core *core)
 
 static struct eligibility_report rate_eligibility(const struct core *core, int group)
 {
-        enum obstacle_rank rank = obstacle_rank[find_worst_obstacle(core->started[group].obstacles.present)];
-        uint8_t partial = rate_partial_service(core, group);
+        struct obstacle_facts facts = {.present = core->started[group].obstacles.present};
 
-        if (rank == LOCAL_RANK_ELIGIBLE)
-                return (struct eligibility_report){0};
-        return (struct eligibility_report){.degraded = true,
-                                           .not_ready = rank == LOCAL_RANK_NOT_READY,
-                                           .partial = partial,
-                                           .links_down = partial && are_all_links_down(core),
-                                           .out_of_service = rank == LOCAL_RANK_OUT_OF_SERVICE ||
-                                                             are_all_addresses_cut_off(core, group),
-                                           .files_missing = engine_lacks_usable_data(core->engine, group)};
+        if (!facts.present)
+                return obstacles_rate(&facts);
+        struct engine_interfaces own = engine_get_interfaces(core->engine, group);
+        facts.served = own.served;
+        facts.missing = own.missing;
+        facts.cut_off = own.cut_off;
+        facts.lacks_more = own.has_other_obstacle;
+        facts.files_missing = engine_lacks_usable_data(core->engine, group);
+        if (!own.missing)
+                return obstacles_rate(&facts);
+        facts.links_down = are_all_links_down(core);
+        for (uint64_t left = core->settings->group[group].with &
+                             ~placement_stopped_groups(core->settings, cluster_document(core->cluster));
+             left; left &= left - 1)
+                facts.served_with += engine_get_interfaces(core->engine, __builtin_ctzll(left)).served;
+        return obstacles_rate(&facts);
 }
 
 /* Informs the state machine if the node's eligibility or its cause has changed. `ended` is the text for the
@@ -142,19 +84,12 @@ static void report_eligibility(struct core *core, int group, const char *ended)
         /* A new text alone waits for the end of the turn, because the queue of events is limited. */
         if (memcmp(&now, &o->reported, sizeof(now)) == 0 && (!o->has_new_text || core->dispatching))
                 return;
-        const char *cause = o->present ? o->text[find_worst_obstacle(o->present)] : ended;
+        const char *cause = o->present ? o->text[obstacles_find_worst(o->present)] : ended;
         text_copy(text, sizeof(text), cause ? cause : "the cause is unknown, because memory has run out");
         o->reported = now;
         o->has_new_text = false;
-        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_ELIGIBILITY,
-                                                          .group = (uint8_t)group,
-                                                          .yes = !now.degraded,
-                                                          .not_ready = now.not_ready,
-                                                          .partial = now.partial,
-                                                          .links_down = now.links_down,
-                                                          .out_of_service = now.out_of_service,
-                                                          .files_missing = now.files_missing,
-                                                          .text = text});
+        struct cluster_event event = obstacles_make_event(now, (uint8_t)group, text);
+        core_dispatch_event(core, &event);
 }
 
 void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text)
@@ -163,7 +98,7 @@ void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, boo
         char **stored = &o->text[obstacle];
 
         if (present != core_has_obstacle(core, group, obstacle) || (*stored && strcmp(*stored, text) != 0)) {
-                o->has_new_text |= obstacle <= find_worst_obstacle(o->present);
+                o->has_new_text |= obstacle <= obstacles_find_worst(o->present);
                 o->present = (o->present & ~(1U << obstacle)) | (uint32_t)present << obstacle;
                 free(*stored);
                 *stored = present ? strdup(text) : NULL;
@@ -199,9 +134,7 @@ static const struct problem *find_disqualifying_problem(const struct core *core,
                 if (!p->disqualifies || strcmp(p->node, core->config->node[core->self].name) != 0 ||
                     (p->group[0] && strcmp(p->group, g->name) != 0))
                         continue;
-                if (strcmp(p->code, "node-check-down") == 0)
-                        /* Skip this problem, because evaluate_node_checks() already handles the node's own
-                         * checks, and does so without a delay. */
+                if (problem_type_of(p->code)->effect == EFFECT_UNFIT_AT_ONCE)
                         continue;
                 return g->everywhere || !core_group_has_node(g, core->self) ||
                                        runs_colocated_group(core, group)
@@ -223,14 +156,15 @@ static void update_problem_obstacle(struct core *core, int group)
                         : "the problem that made this node unsuitable for the group has been resolved");
 }
 
-/* Sets an obstacle while this node has a problem with one of the `codes`, even if the group runs here. */
-static void update_network_obstacle(struct core *core, int group, enum obstacle obstacle, const char *codes)
+/* Sets an obstacle while this node has a problem with the effect, even if the group runs here. */
+static void update_network_obstacle(struct core *core, int group, enum obstacle obstacle,
+                                    enum problem_effect effect)
 {
         const struct problem_list *list = core_problems_get_list(core);
         const char *cause = NULL;
 
         for (const struct problem *p = list->item; !cause && p < list->item + list->count; p++)
-                if (p->confirmed && p->disqualifies && text_has_word(codes, p->code) &&
+                if (p->confirmed && p->disqualifies && problem_type_of(p->code)->effect == effect &&
                     strcmp(p->node, core->config->node[core->self].name) == 0 &&
                     strcmp(p->group, core->config->group[group].name) == 0)
                         cause = p->cause;
@@ -242,7 +176,7 @@ static void update_network_obstacle(struct core *core, int group, enum obstacle 
 static void update_interfaces(struct core *core, int group)
 {
         const char *text =
-                rate_partial_service(core, group) != core->started[group].obstacles.reported.partial
+                rate_eligibility(core, group).partial != core->started[group].obstacles.reported.partial
                         ? engine_get_interfaces(core->engine, group).text
                         : NULL;
 
@@ -403,10 +337,8 @@ void core_health_update(struct core *core)
                 core_update_retry_alerts(core, g);
                 update_interfaces(core, g);
                 core_keep_update(core, g);
-                update_network_obstacle(
-                        core, g, OBSTACLE_CUT_OFF,
-                        "group-unreachable port-filtered interface-unusable director-cut-off");
-                update_network_obstacle(core, g, OBSTACLE_NO_ROUTE, "route-missing");
+                update_network_obstacle(core, g, OBSTACLE_CUT_OFF, EFFECT_CUT_OFF);
+                update_network_obstacle(core, g, OBSTACLE_NO_ROUTE, EFFECT_NO_ROUTE);
                 update_problem_obstacle(core, g);
         }
 }

@@ -1,28 +1,7 @@
-/* The obstacles that make this node unsuitable for a group. The worst one that is present determines both the
- * node's rank in placement and the explanation that the status gives. */
+/* Collects the obstacles (cluster/placement/obstacles.h) that make this node unsuitable for a group. */
 #pragma once
 
 #include "daemon/core/core.h"
-
-/* Ordered from worst to least. The table in health.c gives each one its rank. */
-enum obstacle {
-        OBSTACLE_NO_STORAGE_ACCESS, /* the node has not been unfenced */
-        OBSTACLE_REPLICA_LAGS,      /* the group reads from a local replica that is unreadable or lags */
-        OBSTACLE_RESOURCE,          /* a resource of the group cannot run here */
-        OBSTACLE_DATABASE_STOPPED,  /* the database's unit was stopped, or its restart has failed */
-        OBSTACLE_LOCAL_SERVICE,     /* a check with `everywhere`, or a needed local instance, is not up */
-        OBSTACLE_CUT_OFF,           /* the node does not reach its clients or its real servers */
-        OBSTACLE_NO_ROUTE,          /* the node lacks the default route */
-        OBSTACLE_NODE_CHECK,        /* a health check of the node, without `penalty`, is down */
-        OBSTACLE_DISK_FULL,         /* the group's database has run out of disk space */
-        OBSTACLE_OUTDATED,          /* a resource prefers another node, usually for its newer data */
-        OBSTACLE_TOLERATED_CHECK,   /* the group keeps running here although a check is down */
-        OBSTACLE_PROBLEM,           /* a problem (problems/problems.h) predicts that a start would fail */
-        OBSTACLE_DRILL,             /* `haven drill` simulates a failure */
-        OBSTACLE_UPGRADED,          /* the group's database server is to be restarted with a new program */
-        OBSTACLE_READS_PRIMARY,     /* the group prefers a replica, but this node is the primary */
-        OBSTACLE_COUNT
-};
 
 /* Records whether the obstacle is present, and informs the state machine of any consequence. `text` describes
  * the obstacle, or why it has ended. The call is idempotent. */

@@ -241,7 +241,7 @@ bool core_maintenance_has_lost_primary(const struct core *core, int group)
                    !cluster_document(core->cluster)->maintenance))
                 return false;
         for (const struct problem *p = list->item; p < list->item + list->count; p++)
-                if (strcmp(p->code, "resource-failed") == 0 && strcmp(p->group, g->name) == 0 &&
+                if (problem_is(p, &problem_resource_failed) && strcmp(p->group, g->name) == 0 &&
                     p->severity == SEVERITY_SERVICE_DOWN &&
                     text_starts_with(p->object, config_resource_type_name(r->kind)))
                         return true;

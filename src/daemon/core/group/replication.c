@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/path.h"
+#include "base/problem/types.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
@@ -95,7 +96,7 @@ static bool awaits_restart_for_upgrade(const struct core *core, int group,
                 return is->upgrade != DATA_UPGRADE_NONE;
         return is->upgrade == DATA_UPGRADE_DUE && !is->long_write &&
                !is->warning[DATA_WARN_OUTSIDE_SOURCE][0] &&
-               !core_problems_find(core, "data-replay-paused", core->config->group[group].name, NULL);
+               !core_problems_find(core, &problem_data_replay_paused, core->config->group[group].name, NULL);
 }
 
 void core_replication_on_report(struct core *core, int group)

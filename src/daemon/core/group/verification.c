@@ -47,7 +47,8 @@ void core_verification_on_problems(struct core *core, const struct problem_list 
                         continue;
                 if (p->disqualifies && p->confirmed)
                         masks.failed |= groups;
-                else if (p->disqualifies || (group >= 0 && strcmp(p->code, "readiness-unknown") == 0))
+                else if (p->disqualifies ||
+                         (group >= 0 && problem_type_of(p->code)->effect == EFFECT_UNVERIFIED))
                         masks.pending |= groups;
         }
         for (size_t g = 0; g < core->config->group_count; g++)

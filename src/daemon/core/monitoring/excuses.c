@@ -3,6 +3,7 @@
 #include "daemon/core/monitoring/excuses.h"
 
 #include "base/parse.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 
@@ -13,10 +14,6 @@
 #define CONSEQUENCE_AFTER  span_s(120)
 #define PLANNED_WORK_MAX   span_s(600) /* How long planned work without a duration excuses a problem. */
 #define WITNESS_REBOOT_MAX span_s(300) /* The nodes cannot tell its reboot from a failure. */
-
-#define NODE_FAILURES "node-offline interface-down gateway-unreachable node-check-down link-down link-one-way"
-/* A new cluster has these problems until all its parts run and have the data. */
-#define INITIAL_PROBLEMS "no-failover quorum-at-risk replica-not-synchronous mirror-replica-ineligible"
 
 bool monitoring_is_real_server(const struct problem *p, const struct ip *ip, uint16_t port)
 {
@@ -94,7 +91,7 @@ static bool follows_from_resource(const struct core *core, int group, const stru
         for (const struct problem *other = list->item; other < list->item + list->count; other++) {
                 const char *space = strchr(other->object, ' ');
 
-                if (strcmp(other->code, "resource-failed") == 0 && strcmp(other->group, p->group) == 0 &&
+                if (problem_is(other, &problem_resource_failed) && strcmp(other->group, p->group) == 0 &&
                     space && text_hash(space + 1) != a->maintenance.resource)
                         return false;
         }
@@ -108,7 +105,7 @@ static struct maintenance find_maintenance(const struct core *core, int group, i
 {
         const struct document *d = cluster_document(core->cluster);
         const struct assignment *a = group >= 0 ? core_assignment(core, group) : NULL;
-        bool is_mode = strcmp(p->code, "maintenance") == 0;
+        bool is_mode = problem_type_of(p->code)->excuse == EXCUSE_OWN_DURATION;
 
         if (a && a->maintenance.on &&
             (is_mode || !a->maintenance.resource || follows_from_resource(core, group, p)))
@@ -126,21 +123,31 @@ static bool is_planned(const struct monitoring *mon, const struct problem *p)
         const struct core *core = mon->core;
         int node = find_affected_node(core->config, p), group = config_find_group(core->config, p->group);
         struct maintenance maintenance = find_maintenance(core, group, node, p);
+        enum problem_excuse excuse = problem_type_of(p->code)->excuse;
 
         if (maintenance.on && (maintenance.remaining.us > 0 || is_within(p, PLANNED_WORK_MAX)))
                 return true;
-        if (core->witness && strcmp(p->code, "arbiter-unreachable") == 0 &&
+        if (excuse == EXCUSE_UNFINISHED_WORK && is_within(p, PLANNED_WORK_MAX))
+                return true;
+        if (core->witness && excuse == EXCUSE_WITNESS_REBOOT &&
             cluster_has_lease(core->cluster, instant_now()) && is_within(p, WITNESS_REBOOT_MAX))
                 return true;
-        if (group >= 0 && strcmp(p->code, "no-failover") == 0)
+        if (group >= 0 && excuse == EXCUSE_ANY_STANDBY)
                 return is_planned_loss_of_failover(mon, group, p);
         if (node < 0 || p->severity == SEVERITY_SERVICE_DOWN)
                 return false;
         const struct member *m = &cluster_document(core->cluster)->member[node];
         /* A standby stops the node's real servers. */
-        if (is_timed_standby(m) && strcmp(p->code, "real-server-down") == 0)
+        if (is_timed_standby(m) && excuse == EXCUSE_WHOLE_STANDBY)
                 return true;
         return (m->standby || m->detached || has_shut_down(core, node)) && is_within(p, PLANNED_WORK_MAX);
+}
+
+static bool is_node_failure(const struct problem *p)
+{
+        enum problem_incident incident = problem_type_of(p->code)->incident;
+
+        return incident >= INCIDENT_NODE_DOWN && incident <= INCIDENT_NETWORK_DOWN;
 }
 
 /* Returns whether `p` is a symptom of the failure `cause` of a node or its network. */
@@ -149,16 +156,17 @@ static bool is_symptom(const struct monitoring *mon, const struct problem *p, co
         int node = find_affected_node(mon->core->config, p);
         bool same_node = node >= 0 && strcmp(mon->core->config->node[node].name, cause->node) == 0;
 
-        if (cause == p || !cause->confirmed || !text_has_word(NODE_FAILURES, cause->code) ||
+        if (cause == p || !cause->confirmed || !is_node_failure(cause) ||
             p->since_us < cause->since_us - CONSEQUENCE_BEFORE.us ||
             p->since_us > cause->since_us + CONSEQUENCE_AFTER.us)
                 return false;
         /* Of two such failures, the one that was announced or is listed first is the cause. */
-        if (text_has_word(NODE_FAILURES, p->code) && cause > p && !monitoring_is_announced(mon, cause))
+        if (is_node_failure(p) && cause > p && !monitoring_is_announced(mon, cause))
                 return false;
-        if (strcmp(p->code, "real-server-down") == 0)
+        enum problem_incident incident = problem_type_of(p->code)->incident;
+        if (incident == INCIDENT_SERVER_DOWN)
                 return same_node;
-        return same_node || node < 0 || !cause->node[0] ? !text_starts_with(p->code, "failure-")
+        return same_node || node < 0 || !cause->node[0] ? incident != INCIDENT_INSTANCE_DOWN
                                                         : p->severity == SEVERITY_WARNING;
 }
 
@@ -166,12 +174,13 @@ static bool is_symptom(const struct monitoring *mon, const struct problem *p, co
 static bool has_cause(const struct monitoring *mon, const struct problem *p)
 {
         const struct problem_list *list = core_problems_get_list(mon->core);
+        enum problem_incident incident = problem_type_of(p->code)->incident;
 
-        if (strcmp(p->code, "node-offline") == 0)
+        if (incident == INCIDENT_NODE_DOWN)
                 return false;
         if (p->severity == SEVERITY_SERVICE_DOWN)
                 return p->caused_by && strcmp(list->item[p->caused_by - 1].code, p->code) == 0 &&
-                       !text_has_word(GROUP_FAILURES, p->code);
+                       incident != INCIDENT_GROUP_DOWN;
         for (size_t k = 0; k < list->count; k++)
                 if (is_symptom(mon, p, &list->item[k]))
                         return true;
@@ -202,14 +211,14 @@ static bool is_first_start(const struct monitoring *mon, const struct problem *p
         const struct core *core = mon->core;
         int node = config_find_node(core->config, p->node);
 
-        if (strcmp(p->code, "node-offline") == 0)
-                return node >= 0 && has_never_joined(core, node);
-        if (strcmp(p->code, "group-not-running") == 0)
-                return !monitoring_has_group_run(mon, p->group);
-        if (strcmp(p->code, "no-quorum") == 0)
-                return cluster_document(core->cluster)->member[core->self].boot == 0;
-        return text_has_word(INITIAL_PROBLEMS, p->code) &&
-               p->since_us <= mon->incomplete_at_us + CLOCK_SLACK.us;
+        switch (problem_type_of(p->code)->excuse) {
+        case EXCUSE_NEW_NODE: return node >= 0 && has_never_joined(core, node);
+        case EXCUSE_NEW_GROUP: return !monitoring_has_group_run(mon, p->group);
+        case EXCUSE_NEW_CLUSTER: return cluster_document(core->cluster)->member[core->self].boot == 0;
+        case EXCUSE_FIRST_START:
+        case EXCUSE_ANY_STANDBY: return p->since_us <= mon->incomplete_at_us + CLOCK_SLACK.us;
+        default: return false;
+        }
 }
 
 void monitoring_update_excuses(struct monitoring *mon)

@@ -6,9 +6,6 @@
 #define CONSEQUENCE_GRACE span_s(40) /* How long an incident may outlast its excuse unannounced. */
 #define CLOCK_SLACK       span_s(2)  /* Problems are noticed later than the moves that they cause. */
 
-#define GROUP_FAILURES                                                                                       \
-        "group-failed group-blocked group-not-running group-check-down resource-failed service-unresponsive"
-
 /* Notes whether no group has ever run. Called at startup, when the state machine is not ready yet. */
 void monitoring_note_first_start(struct monitoring *mon);
 /* Notes the conditions on which later excuses depend. Called once a second. */

@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/parse.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/placement/placement.h"
 #include "config/alert.h"
@@ -23,34 +24,38 @@
 #define BRIEF_FAILURES_MAX span_s(3600) /* How long unconfirmed failures can prolong flapping. */
 #define LASTING_FAILURE    span_s(60)   /* A flapping object that stays down this long is reported again. */
 
-/* The incidents whose notifications are not `problem` and `resolved`, with the kinds of their events. */
-static const struct incident_type {
-        const char *code;
+/* The notification of a failure, and the kinds of the events of the failure and the recovery. */
+struct incident_type {
         unsigned failure;
         const char *kind, *recovery_kind;
-} incident_types[] = {
-        {"node-offline", ALERT_DOWN, "node-down", "node-up"},
-        {"node-check-down", ALERT_DOWN, "check-down", "check-up"},
-        {"state-unwritable", ALERT_DOWN, "disk-down", "disk-up"},
-        {"lease-lost", ALERT_DOWN, "lease-lost", "node-up"},
-        {"group-failed", ALERT_DOWN, "group-failed", "group-started"},
-        {"real-server-down", ALERT_DOWN, "problem", "problem"},
-        {"virtual-service-down", ALERT_DOWN, "problem", "problem"},
-        {"no-quorum", ALERT_QUORUM_LOST, "quorum-lost", "problem"},
-        /* Only a pager has these incidents. Their codes are the names of the types. */
-        {"split", ALERT_SPLIT_BRAIN, "split", "problem"},
-        {"blocked", ALERT_BLOCKED, "group-blocked", "problem"},
-        {"fenced", ALERT_FENCED, "fence", "problem"},
-        {NULL, ALERT_PROBLEM, "problem", "problem"},
 };
 
-static const struct incident_type *get_type(const struct problem *p)
-{
-        const struct incident_type *type = incident_types;
+/* These incidents begin with an event, and have no problem. */
+static const struct {
+        const char *code;
+        struct incident_type type;
+} event_incidents[] = {
+        {"lease-lost", {ALERT_DOWN, "lease-lost", "node-up"}},
+        /* Only a pager has these incidents. Their codes are the names of the types. */
+        {"split", {ALERT_SPLIT_BRAIN, "split", "problem"}},
+        {"blocked", {ALERT_BLOCKED, "group-blocked", "problem"}},
+        {"fenced", {ALERT_FENCED, "fence", "problem"}},
+};
 
-        while (type->code && strcmp(type->code, p->code) != 0)
-                type++;
-        return type;
+static struct incident_type get_type(const struct problem *p)
+{
+        for (size_t i = 0; i < ARRAY_SIZE(event_incidents); i++)
+                if (strcmp(event_incidents[i].code, p->code) == 0)
+                        return event_incidents[i].type;
+        switch (problem_type_of(p->code)->incident) {
+        case INCIDENT_NODE_DOWN: return (struct incident_type){ALERT_DOWN, "node-down", "node-up"};
+        case INCIDENT_NODE_CHECK_DOWN: return (struct incident_type){ALERT_DOWN, "check-down", "check-up"};
+        case INCIDENT_DISK_DOWN: return (struct incident_type){ALERT_DOWN, "disk-down", "disk-up"};
+        case INCIDENT_GROUP_DOWN: return (struct incident_type){ALERT_DOWN, "group-failed", "group-started"};
+        case INCIDENT_SERVER_DOWN: return (struct incident_type){ALERT_DOWN, "problem", "problem"};
+        case INCIDENT_QUORUM_LOST: return (struct incident_type){ALERT_QUORUM_LOST, "quorum-lost", "problem"};
+        default: return (struct incident_type){ALERT_PROBLEM, "problem", "problem"};
+        }
 }
 
 static instant wall_now(void)
@@ -71,13 +76,14 @@ static bool is_served(const struct core *core, int group)
 static struct problem identify(const struct core *core, struct problem p)
 {
         int g = config_find_group(core->config, p.group);
+        enum problem_incident incident = problem_type_of(p.code)->incident;
 
-        if (strcmp(p.code, "node-detached") == 0)
-                text_copy(p.code, sizeof(p.code), "node-offline");
-        if (g < 0 || !(text_has_word(GROUP_FAILURES, p.code) ||
-                       (core->config->group[g].everywhere && strcmp(p.code, "failure-recorded") == 0)))
+        if (incident == INCIDENT_NODE_DETACHED)
+                text_copy(p.code, sizeof(p.code), problem_node_offline.code);
+        if (g < 0 || !(incident == INCIDENT_GROUP_DOWN ||
+                       (core->config->group[g].everywhere && incident == INCIDENT_INSTANCE_DOWN)))
                 return p;
-        text_copy(p.code, sizeof(p.code), "group-failed");
+        text_copy(p.code, sizeof(p.code), problem_group_failed.code);
         text_format(p.object, sizeof(p.object), "group %s", core->config->group[g].name);
         if (p.severity == SEVERITY_SERVICE_DOWN)
                 p.node[0] = '\0';
@@ -201,7 +207,7 @@ static void begin(struct monitoring *mon, const struct problem *identity, const 
 
 static bool is_watch_problem(const struct problem *p)
 {
-        return text_has_word("watch-down watch-unknown", p->code);
+        return problem_type_of(p->code)->incident == INCIDENT_OF_WATCH;
 }
 
 /* A watch has incidents of its own. */
@@ -215,7 +221,7 @@ static void begin_from_problem(struct monitoring *mon, const struct problem *p)
         struct problem identity = identify(mon->core, *p);
         struct notification n = monitoring_describe_problem(p, ALERT_PROBLEM);
 
-        begin(mon, &identity, &n, get_type(&identity)->kind);
+        begin(mon, &identity, &n, get_type(&identity).kind);
 }
 
 void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p)
@@ -327,9 +333,9 @@ static struct problem identify_event(const struct core *core, const char *kind, 
         const struct assignment *a = g >= 0 ? core_assignment(core, g) : NULL;
 
         text_copy(p.code, sizeof(p.code),
-                  g >= 0                            ? "group-failed"
+                  g >= 0                            ? problem_group_failed.code
                   : strcmp(kind, "lease-lost") == 0 ? kind
-                                                    : "node-offline");
+                                                    : problem_node_offline.code);
         text_format(p.object, sizeof(p.object), "%s %s", g >= 0 ? "group" : "node", subject);
         text_copy(g >= 0 ? p.group : p.node, PROBLEM_NAME_SIZE, subject);
         if (g >= 0 && a && a->owner == core->self)
@@ -547,7 +553,7 @@ static struct notification compose(const struct monitoring *mon, const struct cl
                 text_copy(n.kind, sizeof(n.kind),
                           strcmp(i->kind, "group-broken") == 0 ? "group-restarted"
                           : strcmp(i->kind, "check-down") == 0 ? "check-up"
-                                                               : get_type(p)->recovery_kind);
+                                                               : get_type(p).recovery_kind);
         if (type == ALERT_UP && text_starts_with(n.kind, "group-"))
                 set_serving_node(mon->core, &n);
         if (type & (ALERT_UP | ALERT_RESOLVED))
@@ -612,7 +618,7 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
         const struct config_alert *a = &mon->core->config->alert[alert];
         const struct problem *p = &i->problem;
         unsigned failure =
-                get_type(p)->failure & config_alert_get_types(a) ? get_type(p)->failure : ALERT_PROBLEM;
+                get_type(p).failure & config_alert_get_types(a) ? get_type(p).failure : ALERT_PROBLEM;
         bool muted = i->state.flapping && config_alert_get_types(a) & ALERT_FLAPPING,
              follows = follows_incidents(a);
         struct incident_status s = {.now = wall_now(),
@@ -625,7 +631,7 @@ static void notify_alert(struct monitoring *mon, struct cluster_incident *i, int
         if (!alert_matches_subject(a, monitoring_problem_subject(p)) ||
             !(failure & config_alert_get_types(a) || config_alert_reports_all_incidents(a)))
                 return;
-        if (get_type(p)->failure & SINGULAR_TYPES && !state->notified)
+        if (get_type(p).failure & SINGULAR_TYPES && !state->notified)
                 return;
         unsigned due = incident_next_notification(&i->state, mon->core->config, alert, &s);
         if (due == ALERT_UP) {
@@ -712,7 +718,7 @@ static bool observe(struct monitoring *mon, const struct survey *s, struct clust
 {
         instant now = wall_now();
         bool lasts =
-                p || (get_type(&i->problem)->failure & SINGULAR_TYPES && has_lasting_effect(s, &i->problem));
+                p || (get_type(&i->problem).failure & SINGULAR_TYPES && has_lasting_effect(s, &i->problem));
         span delay =
                 lasts || !s->leads ? SPAN_FOREVER : monitoring_problem_clear_delay(mon->core, &i->problem);
 
@@ -768,6 +774,14 @@ static void update_incident(struct monitoring *mon, const struct survey *s, stru
                 monitoring_erase_record(mon, incident_key(&i->problem));
 }
 
+static bool can_move_groups(const struct problem *p)
+{
+        enum problem_incident incident = problem_type_of(p->code)->incident;
+
+        return p->severity == SEVERITY_SERVICE_DOWN || incident == INCIDENT_NODE_DOWN ||
+               incident == INCIDENT_INTERFACE_DOWN;
+}
+
 /* Returns whether the outcome of the new incidents is known. Until then, one message could not describe it. */
 static bool has_settled(const struct monitoring *mon, const struct survey *s)
 {
@@ -775,8 +789,7 @@ static bool has_settled(const struct monitoring *mon, const struct survey *s)
         struct cluster_incident i;
 
         for (const struct problem *p = s->list->item; p < s->list->item + s->list->count; p++)
-                if (!p->confirmed && (p->severity == SEVERITY_SERVICE_DOWN ||
-                                      text_has_word("node-offline interface-down", p->code)))
+                if (!p->confirmed && can_move_groups(p))
                         return false;
         for (struct alert_cursor at = {mon->alert_state, ALERT_RECORD_INCIDENT};
              s->leads && (r = alert_state_next(&at));)

@@ -5,6 +5,7 @@
 #include "daemon/core/monitoring/watch.h"
 
 #include "base/parse.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
 #include "director/director.h"
@@ -17,9 +18,6 @@
  * because a warning must persist for a while before it is listed again. */
 #define PROBLEM_CLEAR_DELAY span_s(5)
 #define WARNING_CLEAR_DELAY span_s(40)
-
-/* The problems that cause the events `down` and `up`. */
-#define SERVER_PROBLEMS "real-server-down virtual-service-down"
 
 #define TITLE_SIZE (PROBLEM_CODE_SIZE + PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 32)
 
@@ -79,13 +77,14 @@ static void log_problem_event(struct monitoring *mon, const struct problem *p, e
  * can then omit the location that problem_format_subject() would add. */
 static bool cause_includes_location(const struct problem *p)
 {
-        if (text_starts_with(p->object, "group "))
-                return text_has_word("group-failed group-blocked group-not-running failure-recorded",
-                                     p->code);
-        return text_starts_with(p->object, "node ") &&
-               text_has_word(
-                       "node-offline node-detached node-paused-repeatedly state-unwritable report-missing maintenance gateway-unreachable",
-                       p->code);
+        return problem_type_of(p->code)->names_subject &&
+               (text_starts_with(p->object, "group ") || text_starts_with(p->object, "node "));
+}
+
+/* These problems cause the events `down` and `up`. */
+static bool is_server_problem(const struct problem *p)
+{
+        return problem_type_of(p->code)->incident == INCIDENT_SERVER_DOWN;
 }
 
 struct notification monitoring_describe_problem(const struct problem *p, unsigned type)
@@ -93,16 +92,16 @@ struct notification monitoring_describe_problem(const struct problem *p, unsigne
         struct notification n = {
                 .event = type, .kind = "problem", .severity = p->severity, .since_us = p->since_us};
         char place[PROBLEM_SUBJECT_SIZE];
-        bool named = cause_includes_location(p), is_node = strcmp(p->code, "node-offline") == 0;
+        bool named = cause_includes_location(p), is_node = problem_is(p, &problem_node_offline);
         int clause = (int)strcspn(p->cause, is_node ? ":" : ";");
 
         problem_format_subject(p, place);
         text_copy(n.subject, sizeof(n.subject), monitoring_problem_subject(p));
         if (type == ALERT_RESOLVED)
                 text_format(n.summary, sizeof(n.summary), "%s no longer has the problem %s", place, p->code);
-        else if (text_has_word(SERVER_PROBLEMS, p->code) && strchr(p->object, ':'))
+        else if (is_server_problem(p) && strchr(p->object, ':'))
                 text_format(n.summary, sizeof(n.summary), "%s%s is %s",
-                            text_starts_with(p->code, "real") ? "real server" : "virtual service",
+                            problem_is(p, &problem_real_server_down) ? "real server" : "virtual service",
                             strchrnul(p->object, ' '), type == ALERT_UP ? "up again" : "down");
         else if (type == ALERT_UP)
                 text_format(n.summary, sizeof(n.summary), "%s %s", is_node ? p->node : place,
@@ -161,7 +160,7 @@ static void announce_problem(struct monitoring *mon, const struct problem *p, co
                 text_copy(n.text, sizeof(n.text), full);
         monitoring_notify_problem(mon, p, n);
         n.event = ALERT_DOWN;
-        if (!is_known && text_has_word(SERVER_PROBLEMS, p->code))
+        if (!is_known && is_server_problem(p))
                 monitoring_notify_problem(mon, p, n);
 }
 
@@ -228,7 +227,7 @@ static void announce_problem_cleared(struct monitoring *mon, const struct proble
         monitoring_erase_record(mon, monitoring_problem_key(ALERT_RECORD_PROBLEM, p));
         log_problem_event(mon, p, CODE_PROBLEM_CLEARED, n.text);
         monitoring_notify_problem(mon, p, n);
-        if (text_has_word(SERVER_PROBLEMS, p->code) && monitoring_has_recovered(mon->core, p))
+        if (is_server_problem(p) && monitoring_has_recovered(mon->core, p))
                 monitoring_notify_problem(mon, p, monitoring_describe_problem(p, ALERT_UP));
 }
 
@@ -237,11 +236,11 @@ static bool hides_problem(const struct problem *other, const struct problem *p)
 {
         /* Nothing is observed of a group that is down. A virtual service that is down omits its servers. */
         if (other->severity == SEVERITY_SERVICE_DOWN && p->group[0] && strcmp(other->group, p->group) == 0)
-                return strcmp(other->code, "virtual-service-down") != 0 ||
-                       strcmp(p->code, "real-server-down") == 0;
+                return !problem_is(other, &problem_virtual_service_down) ||
+                       problem_is(p, &problem_real_server_down);
         return strcmp(other->node, p->node) == 0 &&
-               (!other->confirmed || strcmp(other->code, "report-missing") == 0 ||
-                (strcmp(other->code, "readiness-unknown") == 0 && strcmp(other->object, p->object) == 0));
+               (!other->confirmed || problem_is(other, &problem_report_missing) ||
+                (problem_is(other, &problem_readiness_unknown) && strcmp(other->object, p->object) == 0));
 }
 
 span monitoring_problem_clear_delay(const struct core *core, const struct problem *p)
@@ -256,7 +255,7 @@ span monitoring_problem_clear_delay(const struct core *core, const struct proble
         if (p->node[0] && node >= 0 && node != core->self && core_is_offline(core, node, instant_now()))
                 return SPAN_FOREVER;
         /* A director that has been running for a while lists a failed server within seconds. */
-        if (strcmp(p->code, "real-server-down") == 0 && a && a->owner != NODE_NONE) {
+        if (problem_is(p, &problem_real_server_down) && a && a->owner != NODE_NONE) {
                 int64_t started_us = core_group_start_time(core, group, a->owner, a->epoch);
                 if (started_us && instant_wall_clock_us() - started_us > WARNING_CLEAR_DELAY.us)
                         return PROBLEM_CLEAR_DELAY;

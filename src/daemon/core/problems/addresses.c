@@ -252,6 +252,11 @@ static bool node_reports_problem(const struct core *core, int node, const char *
         return false;
 }
 
+static bool is_probe_result(const struct problem *p)
+{
+        return problem_is(p, &problem_gateway_unreachable) && !text_starts_with(p->object, "node ");
+}
+
 /* Returns whether `node` might be unable to reach the gateway even though it reports no such problem. That is
  * the case if its problem report is missing. It is also the case if the node has no usable interface or no
  * gateway for `groups`, because it is then not probing the gateway at all. */
@@ -266,10 +271,8 @@ static bool is_peer_gateway_state_unknown(const struct core *core, int node, uin
                 int group = config_find_group(core->config, p->group);
                 if (group >= 0 && !(groups >> group & 1))
                         continue;
-                if (!strcmp(p->code, "report-missing") || !strcmp(p->code, problem_interface_down.code) ||
-                    !strcmp(p->code, problem_interface_missing.code) ||
-                    (!strcmp(p->code, problem_gateway_unreachable.code) &&
-                     text_starts_with(p->object, "node ")))
+                if (problem_is(p, &problem_report_missing) ||
+                    (problem_type_of(p->code)->lacks_network && !is_probe_result(p)))
                         return true;
         }
         return false;

@@ -190,7 +190,12 @@ __attribute__((format(printf, 4, 5))) static json_t *add_finding(const struct su
 
 static bool has_network_problem(const struct core *core, const char *node)
 {
-        return core_problems_find(core, "gateway-unreachable interface-down interface-missing", NULL, node);
+        const struct problem_list *list = core_problems_get_list(core);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                if (problem_type_of(p->code)->lacks_network && strcmp(p->node, node) == 0)
+                        return true;
+        return false;
 }
 
 /* Returns the name of the first member that is true, or NULL. */

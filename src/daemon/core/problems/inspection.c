@@ -52,23 +52,6 @@ struct inspector {
         span clock_offset[NODES_MAX];
 };
 
-static const struct problem_type *const finding_types[] = {
-        &problem_unit_cannot_start,       &problem_service_test_failed,
-        &problem_service_test_unknown,    &problem_port_in_use,
-        &problem_ipv6_disabled,           &problem_service_file_differs,
-        &problem_port_filtered,           &problem_route_missing,
-        &problem_forwarding_differs,      &problem_mount_differs,
-        &problem_config_file_invalid,     &problem_config_file_pending,
-        &problem_havend_would_not_start,  &problem_havend_not_enabled,
-        &problem_admin_port_filtered,     &problem_firewall_differs,
-        &problem_backend_unreachable,     &problem_group_unreachable,
-        &problem_interface_unusable,      &problem_director_cut_off,
-        &problem_inspection_incomplete,   &problem_same_path_differs,
-        &problem_package_missing,         &problem_cron_not_running,
-        &problem_package_incomplete,      &problem_package_outdated,
-        &problem_service_account_missing, &problem_service_dependency_stopped,
-        &problem_state_not_replicated,    &problem_state_saved_at_stop};
-
 /* Builds the request for haven-inspect. monitor/inspect/inspect.h describes its members. */
 
 #define DESCRIPTION_MAX_AGE span_s(60)
@@ -588,14 +571,15 @@ static bool raise_finding(const struct core *core, const struct problem_sink *to
         about.object = json_get_string(finding, "object");
         about.warnings_only = json_get_bool(finding, "optional");
         /* These problems belong to the group, and must not end and begin again with each move. */
-        if (type == &problem_state_not_replicated || type == &problem_state_saved_at_stop)
+        if (type->effect == EFFECT_LOSES_DATA)
                 about.node = "";
         int group = about.group[0] ? config_find_group(core->config, about.group) : -1;
-        if ((about.group[0] && group < 0) || (type->disqualifies && !core_is_standby_for(core, group)) ||
+        if ((about.group[0] && group < 0) ||
+            (problem_type_disqualifies(type) && !core_is_standby_for(core, group)) ||
             (type->severity == SEVERITY_WARNING &&
              problem_is_accepted(to->accepted, type->code, about.object)))
                 return false;
-        if (listed >= LISTED_MAX && !type->disqualifies && !ranks_last) {
+        if (listed >= LISTED_MAX && !problem_type_disqualifies(type) && !ranks_last) {
                 about.object = PATH_FORMAT("inspection %s", type->code);
                 problem_raise(&about, &problem_inspection_incomplete,
                               "only %d problems with the code %s are listed", LISTED_MAX, type->code);
@@ -665,11 +649,11 @@ void core_raise_inspection_problems(struct core *core, const struct problem_sink
 {
         schedule_inspection(core, to);
         const json_t *findings = json_object_get(core->inspector->reply, "findings");
-        for (size_t t = 0; t < ARRAY_SIZE(finding_types); t++)
-                for (size_t i = 0, listed = 0; i < json_array_size(findings); i++)
-                        if (json_has_string(json_array_get(findings, i), "code", finding_types[t]->code))
-                                listed += raise_finding(core, to, finding_types[t],
-                                                        json_array_get(findings, i), listed);
+        for (const struct problem_type *const *type = problem_types; *type; type++)
+                for (size_t i = 0, listed = 0;
+                     (*type)->helper == PROBLEM_HELPER_INSPECT && i < json_array_size(findings); i++)
+                        if (json_has_string(json_array_get(findings, i), "code", (*type)->code))
+                                listed += raise_finding(core, to, *type, json_array_get(findings, i), listed);
         report_readiness(core, to);
         raise_clock_problems(core, to);
 }

@@ -221,13 +221,13 @@ const struct problem_list *core_problems_get_list(const struct core *core)
         return &core->problems->cluster;
 }
 
-const struct problem *core_problems_find(const struct core *core, const char *codes, const char *group,
-                                         const char *node)
+const struct problem *core_problems_find(const struct core *core, const struct problem_type *type,
+                                         const char *group, const char *node)
 {
         const struct problem_list *list = core_problems_get_list(core);
 
         for (const struct problem *p = list->item; p < list->item + list->count; p++)
-                if (text_has_word(codes, p->code) && (!group || strcmp(p->group, group) == 0) &&
+                if (problem_is(p, type) && (!group || strcmp(p->group, group) == 0) &&
                     (!node || strcmp(p->node, node) == 0))
                         return p;
         return NULL;

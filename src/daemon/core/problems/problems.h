@@ -22,10 +22,10 @@ void core_problems_recheck(struct core *core);
 /* Returns the problems of all nodes, sorted by problem_list_sort_by_priority(). The list is valid until the
  * problems are collected again, which normally happens once a second. */
 const struct problem_list *core_problems_get_list(const struct core *core);
-/* Returns the first problem in that list that has one of the `codes`, which are separated by spaces, or NULL.
+/* Returns the first problem in that list that has the type, or NULL.
  * `group` and `node` restrict the search unless they are NULL. */
-const struct problem *core_problems_find(const struct core *core, const char *codes, const char *group,
-                                         const char *node);
+const struct problem *core_problems_find(const struct core *core, const struct problem_type *type,
+                                         const char *group, const char *node);
 /* Copies the cluster's list of problems and its overall health into the status `v`. This node's problems are
  * collected again first, unless an event is being handled, a reload is in progress, or this process is
  * exiting. */

@@ -77,26 +77,21 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
-        /* An ineligible mirror replica prevents a failover to its node. The problem's `disqualifies` flag is
-         * not set, because a switchover may still work, so it needs this separate test. */
-        if (strcmp(p->code, "mirror-replica-ineligible") == 0)
-                return problem_applies_to(core, p, target, to->unit);
-        /* These problems prevent a failover to any node, so they name none. They do not refuse a
-         * switchover. */
-        if (TEXT_IS_ONE_OF(p->code, "address-conflict", "nfs-export-mirrored"))
-                return problem_applies_to(core, p, "", to->unit);
-        if (text_starts_with(p->object, "arbiter "))
+        switch (problem_type_of(p->code)->effect) {
+        case EFFECT_NO_FAILOVER: return problem_applies_to(core, p, p->node[0] ? target : "", to->unit);
+        case EFFECT_NO_VOTE:
                 return (!p->node[0] || strcmp(p->node, target) == 0) &&
                        failover_needs_arbiter_vote(core, now);
-        if ((!text_starts_with(p->object, "fence ") && strcmp(p->code, "fence-limit-reached") != 0) ||
-            (p->node[0] && strcmp(p->node, core->config->node[active].name) != 0))
-                return false;
-        return failover_needs_fencing(core, group, active, now);
+        case EFFECT_NO_FENCING:
+                return (!p->node[0] || strcmp(p->node, core->config->node[active].name) == 0) &&
+                       failover_needs_fencing(core, group, active, now);
+        default: return false;
+        }
 }
 
 static bool is_readiness_result_missing(const struct problem *p)
 {
-        return strcmp(p->code, "readiness-unknown") == 0 || strcmp(p->code, "report-missing") == 0;
+        return problem_type_of(p->code)->effect == EFFECT_UNVERIFIED;
 }
 
 static void adjust_forecast_for_problems(const struct core *core, int group, const struct placement *to,

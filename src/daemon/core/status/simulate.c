@@ -4,6 +4,7 @@
 
 #include "api/view_json.h"
 #include "base/cleanup.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/placement/what_if.h"
 #include "cluster/preview.h"
@@ -70,7 +71,7 @@ static json_t *list_unreplicated_paths(const struct core *core, const char *grou
         json_auto_t *paths = json_array();
 
         for (size_t i = 0; i < list->count; i++)
-                if (strcmp(list->item[i].code, "state-not-replicated") == 0 &&
+                if (problem_is(&list->item[i], &problem_state_not_replicated) &&
                     strcmp(list->item[i].group, group) == 0)
                         json_array_append_new(paths, view_json_string(strchrnul(list->item[i].object, '/')));
         return json_array_size(paths) > 0 ? json_incref(paths) : NULL;

@@ -33,23 +33,6 @@
 #define STATUS_STALE_AFTER        span_s(10)
 #define REPLICATION_STALLED_AFTER span_s(30)
 
-/* The problems that haven-mirror detects itself (mirror/mirror.h). */
-static const struct problem_type *const helper_problem_types[] = {
-        &problem_mirror_files_damaged,
-        &problem_mirror_files_differ,
-        &problem_mirror_program_read_only,
-        &problem_mirror_owners_differ,
-        &problem_mirror_attributes_not_replicated,
-        &problem_mirror_attributes_unsupported,
-        &problem_mirror_receiver_warning,
-        &problem_mirror_manifest_damaged,
-        &problem_mirror_file_busy,
-        &problem_mirror_sync_failed,
-        &problem_mirror_receiver_stalled,
-        &problem_mirror_mass_deletion,
-        &problem_mirror_on_change_failed,
-};
-
 /* Returns true if the primary's status `s` lists a connection from `receiver`, which names a node or a host
  * outside the cluster that gets a copy of the files. */
 static bool mirror_is_receiver_connected(const struct mirror_status *s, const char *receiver)
@@ -66,23 +49,18 @@ static void raise_helper_problems(const struct mirror_resource *m, const struct 
         const char *path = m->r.config.name;
 
         for (size_t i = 0; i < s->problem_count; i++) {
-                if (strcmp(s->problem[i].code, problem_mirror_diverged.code) == 0)
-                        problem_raise(to, &problem_mirror_diverged, "%s", s->problem[i].cause);
-                if (strcmp(s->problem[i].code, problem_mirror_files_quarantined.code) == 0)
+                const struct problem_type *type = problem_type_of(s->problem[i].code);
+
+                if (type->helper != PROBLEM_HELPER_MIRROR)
+                        continue;
+                struct problem *p = problem_raise(to, type, "%s", s->problem[i].cause);
+                if (type == &problem_mirror_files_quarantined)
                         problem_set_remedy(
-                                problem_raise(to, &problem_mirror_files_quarantined, "%s",
-                                              s->problem[i].cause),
+                                p,
                                 "list them with 'haven mirror quarantined'; bring them back with 'haven mirror restore --quarantined %s' (restarts the services; --force replaces later writes), or run 'haven mirror discard %s'",
                                 path, path);
-                if (strcmp(s->problem[i].code, problem_mirror_path_skipped.code) == 0) {
-                        struct problem *p =
-                                problem_raise(to, &problem_mirror_path_skipped, "%s", s->problem[i].cause);
-                        if (s->database.text[0])
-                                problem_set_remedy(p, MIRROR_DATABASE_REMEDY);
-                }
-                for (size_t k = 0; k < ARRAY_SIZE(helper_problem_types); k++)
-                        if (strcmp(s->problem[i].code, helper_problem_types[k]->code) == 0)
-                                problem_raise(to, helper_problem_types[k], "%s", s->problem[i].cause);
+                if (type == &problem_mirror_path_skipped && s->database.text[0])
+                        problem_set_remedy(p, MIRROR_DATABASE_REMEDY);
         }
 }
 

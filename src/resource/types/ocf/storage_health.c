@@ -47,17 +47,6 @@ struct storage_health {
         instant overdue_at; /* When the running health check counts as hung. */
 };
 
-static const struct problem_type *const helper_problem_types[] = {
-        &problem_filesystem_device_unusable, &problem_filesystem_mount_point_unusable,
-        &problem_filesystem_type_unusable,   &problem_filesystem_errors,
-        &problem_filesystem_guard_failing,   &problem_nfs_export_unavailable,
-        &problem_nfs_state_unwritable,       &problem_gluster_brick_offline,
-        &problem_gluster_heal_pending,       &problem_gluster_split_brain,
-        &problem_nfs_module_missing,         &problem_nfs_port_in_use,
-        &problem_gluster_status_unknown,     &problem_filesystem_key_unusable,
-        &problem_nfs_locking_unavailable,
-};
-
 /* --- Output of the helper programs --- */
 
 /* Parses a problem that a helper program has printed in the form "CODE:NODE:CAUSE". */
@@ -68,15 +57,13 @@ static bool parse_helper_problem(const char *text, struct helper_problem *ret_pr
         text_format(line, sizeof(line), "%.*s", (int)strcspn(text, "\n"), text);
         const char *code = strsep(&cause, ":");
         const char *node = strsep(&cause, ":");
-        for (size_t i = 0; cause && i < ARRAY_SIZE(helper_problem_types); i++)
-                if (strcmp(code, helper_problem_types[i]->code) == 0) {
-                        ret_problem->type = helper_problem_types[i];
-                        text_copy(ret_problem->node, sizeof(ret_problem->node), node);
-                        text_copy(ret_problem->cause, sizeof(ret_problem->cause), cause);
-                        redact_secrets(ret_problem->cause);
-                        return true;
-                }
-        return false;
+        if (!cause || problem_type_of(code)->helper != PROBLEM_HELPER_STORAGE)
+                return false;
+        ret_problem->type = problem_type_of(code);
+        text_copy(ret_problem->node, sizeof(ret_problem->node), node);
+        text_copy(ret_problem->cause, sizeof(ret_problem->cause), cause);
+        redact_secrets(ret_problem->cause);
+        return true;
 }
 
 static size_t parse_helper_problems(const char *output, struct helper_problem *list, size_t capacity)
@@ -346,7 +333,7 @@ static void check_prerequisites(struct storage_health *s, const struct problem_s
                 list[count++] = (struct prerequisite){PREREQUISITE_FILE, c->filesystem.key};
         }
         struct problem *p = prerequisites_check(&s->prerequisites, r, list, count, to);
-        if (p && packages && strcmp(p->code, "program-unusable") == 0)
+        if (p && packages && problem_is(p, &problem_program_unusable))
                 problem_set_remedy(p, "install %s on that node", packages);
 }
 

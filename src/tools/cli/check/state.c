@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/problem/types.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
 #include "monitor/inspect/request.h"
@@ -17,7 +18,7 @@
 
 static bool is_about_state(const char *code)
 {
-        return TEXT_IS_ONE_OF(code, "state-not-replicated", "state-saved-at-stop");
+        return problem_type_of(code)->effect == EFFECT_LOSES_DATA;
 }
 
 static void print_warning(const char *group, const char *cause, const char *remedy)
@@ -88,7 +89,7 @@ static bool is_solved(const json_t *problem, json_t *replicated)
         json_object_foreach(replicated, directory, unused)
         {
                 if (path_is_within(path, directory) || path_is_within(directory, path))
-                        return json_has_string(problem, "code", "state-not-replicated");
+                        return json_has_string(problem, "code", problem_state_not_replicated.code);
         }
         return false;
 }

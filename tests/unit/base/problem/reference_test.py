@@ -1,5 +1,6 @@
 """The manual lists exactly the problem codes that the source defines."""
 import re
+import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[4]
@@ -33,7 +34,28 @@ def test_every_type_has_a_remedy_and_its_documented_severity():
 
 
 def test_source_uses_every_type_and_defines_no_other():
-    text = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "src").rglob("*.c"))
+    text = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "src").rglob("*.[ch]"))
     used = set(re.findall(r"&problem_(\w+)", text))
-    assert [code for code, _ in defined() if code.replace("-", "_") not in used] == []
+    reported = set(re.findall(r'"([a-z0-9-]+)"', text))
+    assert [code for code, body in defined() if code.replace("-", "_") not in used and not (".helper" in body and code in reported)] == []
     assert re.findall(r'\.code = "([^"]+)",\s*\.severity', text) == []
+
+
+def test_no_source_file_quotes_a_list_of_codes():
+    reasons = (ROOT / "src/cluster/reason_code.c").read_text(encoding="utf-8")
+    codes = {code for code, _ in defined() if '"%s"' % code not in reasons}
+    for path in (ROOT / "src").rglob("*.[ch]"):
+        for quoted in re.findall(r'"[a-z0-9 -]+"(?:,\s*"[a-z0-9 -]+")*', path.read_text(encoding="utf-8")):
+            assert len(codes & set(re.findall(r"[a-z0-9-]+", quoted))) < 2, "%s: add a column to problems.def" % path
+
+
+def test_entry_without_a_column_does_not_compile(tmp_path):
+    def compiles(columns):
+        (tmp_path / "base/problem/problems.def").write_text('PROBLEM(problem_new, "new", %s, .delay_s = 1, .remedy = "")\n' % ", ".join(columns))
+        return subprocess.run(["cc", "-fsyntax-only", "-D_GNU_SOURCE", "-I", tmp_path, "-I", ROOT / "src", ROOT / "src/base/problem/type.c"],
+                              capture_output=True).returncode == 0
+
+    (tmp_path / "base/problem").mkdir(parents=True)
+    complete = ["WARNING", "NO_EFFECT", "SEPARATE", "PLANNED_WORK"]
+    assert compiles(complete)
+    assert not any(compiles(complete[:i] + complete[i + 1:]) for i in range(len(complete)))

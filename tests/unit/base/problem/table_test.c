@@ -225,6 +225,13 @@ static void test_consequences_are_linked_to_their_root_cause(void **state)
                 assert_int_equal(items[i].caused_by, expected[i]);
 }
 
+static void test_every_code_has_its_type(void **state)
+{
+        for (const struct problem_type *const *type = problem_types; *type; type++)
+                assert_ptr_equal(problem_type_of((*type)->code), *type);
+        assert_int_equal(problem_type_of("of-a-later-release")->incident, INCIDENT_SEPARATE);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -243,6 +250,7 @@ int main(void)
                 cmocka_unit_test(test_accept_selects_by_code_and_object),
                 cmocka_unit_test_setup_teardown(test_accept_hides_only_warnings, set_up, tear_down),
                 cmocka_unit_test(test_consequences_are_linked_to_their_root_cause),
+                cmocka_unit_test(test_every_code_has_its_type),
                 cmocka_unit_test(test_subject_relates_the_node_to_the_object),
         };
 
