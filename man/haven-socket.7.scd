@@ -192,6 +192,10 @@ never renamed and their meaning never changes. Clients should ignore members tha
 	The reachable nodes on which the group is starting, running or stopping, separated by spaces, or absent. During a move, it includes the
 	previous node.
 
+*wait_node*, *wait_text*, *wait_left_us*
+	The node on which a start, stop or move of the group waits, the condition that ends the wait, and the time until haven continues or
+	cancels the operation, or -1 if there is no limit. All are absent without a wait. They follow its beginning and end within 2 s.
+
 *kept_connections*, *kept_on*
 	The number of connections that continue on former nodes of the group (*keep-connections*), and the names of those nodes, separated by
 	spaces. Both are absent if there are none. A number of 1000 or more is a lower bound.

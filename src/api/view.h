@@ -137,6 +137,17 @@ struct view_freeze_forecast {
         char text[PROBLEM_TEXT_SIZE]; /* Why freezing is not possible, or "". */
 };
 
+/* What the start, stop or move of a group waits for. */
+struct view_wait {
+        char node[NAME_SIZE]; /* The node that waits. */
+        char reason[200];     /* Completes "waiting until ...". Empty if there is no wait. */
+        int64_t left_us;      /* The time until the deadline, or -1 if there is none. */
+};
+
+#define VIEW_WAIT_TEXT_SIZE 320
+/* Returns `text`, for example "beta waits until the replica has caught up, for at most 58 s". */
+const char *view_format_wait(const struct view_wait *wait, char text[static VIEW_WAIT_TEXT_SIZE]);
+
 struct view_group {
         char name[NAME_SIZE];
         char state[16]; /* started, starting, stopping, stopped, failed or blocked. */
@@ -158,6 +169,7 @@ struct view_group {
                  NAME_SIZE];
         uint32_t kept_connections;   /* The connections that former owners still serve. */
         char kept_on[4 * NAME_SIZE]; /* The names of those nodes, or "". */
+        struct view_wait wait;
         /* If this node is listed in `failed_on`, the cause of the failure here; otherwise "". */
         char failure[352];
         char maintenance[16]; /* The object that is in maintenance: "group", "resource", "node" or "". */

@@ -178,6 +178,11 @@ static void map_group(struct json_map map, struct view_group *group)
                 JSON_MAP_INT(map, "kept_connections", group->kept_connections);
                 JSON_MAP_TEXT(map, "kept_on", group->kept_on);
         }
+        if (json_map_optional(map, group->wait.reason[0])) {
+                JSON_MAP_TEXT(map, "wait_node", group->wait.node);
+                JSON_MAP_TEXT(map, "wait_text", group->wait.reason);
+                JSON_MAP_INT(map, "wait_left_us", group->wait.left_us);
+        }
         JSON_MAP_OPTIONAL_TEXT(map, "maintenance", group->maintenance);
         JSON_MAP_ARRAY(map, "eligibility", group->eligibility, group->eligibility_count, map_eligibility);
         map_failover_forecast(map, &group->forecast);

@@ -560,6 +560,27 @@ static void print_last_failover_drill(const struct styled_output *out, const str
                            view_format_age(d->outage_us, outage));
 }
 
+const char *view_format_wait(const struct view_wait *wait, char text[static VIEW_WAIT_TEXT_SIZE])
+{
+        char left[DURATION_TEXT_SIZE];
+        size_t n = text_format(text, VIEW_WAIT_TEXT_SIZE, "%s waits until %s, ", wait->node, wait->reason);
+
+        if (wait->left_us < 0)
+                text_copy(text + n, VIEW_WAIT_TEXT_SIZE - n, "without a time limit");
+        else
+                text_format(text + n, VIEW_WAIT_TEXT_SIZE - n, "for at most %s",
+                            duration_format(span_s((wait->left_us - 1) / span_s(1).us + 1), left));
+        return text;
+}
+
+static void print_wait(const struct styled_output *out, const struct view_group *g, int indent)
+{
+        char text[VIEW_WAIT_TEXT_SIZE];
+
+        if (g->wait.reason[0])
+                print_line(out->to, indent, "%s", view_format_wait(&g->wait, text));
+}
+
 static void print_kept_connections(const struct styled_output *out, const struct view_group *g, int indent)
 {
         if (g->kept_connections > 0)
@@ -677,6 +698,7 @@ static void print_group(const struct styled_output *out, const struct view *v, c
                         fprintf(out->to, " for %s", view_format_age(g->age_us, age));
         }
         print_line_end(out->to, should_show_owner(g) ? "; " : "", g->text);
+        print_wait(out, g, indent);
         print_kept_connections(out, g, indent);
         print_failure(out, g, indent);
         print_last_failover_drill(out, &g->drill, indent);

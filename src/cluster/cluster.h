@@ -30,6 +30,7 @@
 #include "cluster/reason_code.h"
 #include "cluster/settings.h"
 #include "cluster/timing/timing.h"
+#include "cluster/wait.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -458,6 +459,8 @@ enum node_state cluster_node_status(const struct cluster *c, uint8_t node, insta
  * report a group as starting while there is no quorum. */
 enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
                                       struct state_reason *ret_reason);
+/* Returns what this node, if it is the leader, waits for before it moves the group. */
+struct wait cluster_leader_wait(const struct cluster *c, uint8_t group);
 /* Returns a code for whether the node can run the group, and writes the explanation to `text`. */
 enum reason_code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text,
                                      size_t size);

@@ -1,5 +1,5 @@
 cluster_sources = files(
-  'cluster.c', 'command.c', 'document.c', 'document_decode.c', 'document_encode.c', 'reason_code.c', 'release.c', 'version.c',
+  'cluster.c', 'command.c', 'document.c', 'document_decode.c', 'document_encode.c', 'reason_code.c', 'release.c', 'version.c', 'wait.c',
   'arbiter/arbiter.c', 'arbiter/cas_arbiter.c', 'arbiter/fence_arbiter.c', 'arbiter/strong_arbiter.c',
   'arbiter/witness_vote.c', 'consensus/election.c', 'consensus/fencing.c', 'consensus/leader.c', 'consensus/member_state.c',
   'consensus/membership.c', 'consensus/persistence.c', 'consensus/receive.c', 'consensus/send.c', 'consensus/shutdown.c',

@@ -131,6 +131,9 @@ static const char *const code_names[CODE_COUNT] = {
          * @event group-waits: The group is waiting for the programs started by `haven run` to exit before it
          * stops. */
         [CODE_WAITING_FOR_PROGRAMS] = "waiting-for-programs",
+        /* Manual: @event group-waits: A start, stop or move of the group has waited for a second. The text has the
+ * reason and the time limit. */
+        [CODE_WAITING] = "waiting",
         /* Manual: @event group-broken: A resource or a health check of the group has failed on this node.
          * The text says whether haven attempts a restart. */
         [CODE_RESOURCE_FAILED] = "resource-failed",

@@ -17,6 +17,7 @@
  * kernel's table belongs to another program. */
 #pragma once
 
+#include "cluster/wait.h"
 #include "director/ipvs/ipvs.h"
 #include "director/plan.h"
 #include "director/server_farm.h"
@@ -110,8 +111,8 @@ size_t director_set_drained(struct director *d, const struct ip *ip, uint16_t po
 /* See farm_set_withdrawn(). A new plan resets the mark. Returns whether the plan has a server with this address. */
 bool director_set_withdrawn(struct director *d, const struct ip *ip, bool withdrawn);
 
-/* Returns whether a switchover to this node must wait. DIRECTOR_EV_MESSAGE announces the end of the wait. */
-bool director_awaits_connections(struct director *d);
+/* Returns what a switchover to this node waits for. DIRECTOR_EV_MESSAGE announces the end of the wait. */
+struct wait director_awaits_connections(struct director *d);
 /* Returns whether synchronization is configured, and does not reach this node. */
 bool director_lacks_connections(const struct director *d);
 

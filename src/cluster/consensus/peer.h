@@ -3,6 +3,8 @@
 
 #include "cluster/cluster.h"
 
+#define CONFIG_MISMATCH_GRACE span_s(10) /* How long a reload of all nodes may take. */
+
 #define PEER_FLAP_COUNT_MAX 6 /* cap on peer.flaps, which limits the failback delay to about 30 s */
 /* Number of sent messages that are remembered per peer. This normally covers more than five failure
  * timeouts. */

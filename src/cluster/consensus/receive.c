@@ -10,8 +10,6 @@
 
 #include <string.h>
 
-#define CONFIG_MISMATCH_GRACE span_s(10)
-
 const struct sent_message *peer_find_sent_message(const struct peer *p, uint32_t seq)
 {
         const struct sent_message *s = &p->sent[seq % SENT_HISTORY_SIZE];

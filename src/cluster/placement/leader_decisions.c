@@ -114,22 +114,28 @@ static bool should_await_ready_nodes(struct cluster *c, const struct placement_q
                eligibility_is_not_ready(placement_eligibility_for_groups(q, p->unit, expected));
 }
 
-/* Returns whether to delay the move of groups that could keep running, because the target has yet to load a
- * change and would start their former definitions. The wait ends when the difference is reported. */
-static bool should_await_reload(const struct cluster *c, const struct placement *p)
+static bool is_reload_pending(const struct cluster *c, uint8_t node)
 {
-        if (p->to == NODE_NONE || p->reason == PLACEMENT_MANUAL_MOVE || !cluster_config_differs(c, p->to) ||
-            c->peer[p->to].mismatch_logged)
-                return false;
+        return cluster_config_differs(c, node) && !c->peer[node].mismatch_logged;
+}
+
+/* Delays the move of groups that could keep running, if the target has yet to load a change and would start
+ * their former definitions. The wait ends when the difference is reported. */
+static struct wait await_reload(const struct cluster *c, const struct placement *p)
+{
+        if (p->to == NODE_NONE || p->reason == PLACEMENT_MANUAL_MOVE || !is_reload_pending(c, p->to))
+                return NO_WAIT;
         for (uint64_t unit = p->unit; unit; unit &= unit - 1) {
-                uint8_t g = (uint8_t)__builtin_ctzll(unit), owner = group_assignment(c, g)->owner;
-                if (owner == NODE_NONE || owner == p->to || !group_is_running_on(c, g, owner))
-                        return false;
-                enum eligibility e = eligibility_of_node(c, g, owner);
+                uint8_t g = (uint8_t)__builtin_ctzll(unit);
+                const struct assignment *a = group_assignment(c, g);
+                if (!a || a->owner == NODE_NONE || a->owner == p->to || !group_is_running_on(c, g, a->owner))
+                        return NO_WAIT;
+                enum eligibility e = eligibility_of_node(c, g, a->owner);
                 if (e != ELIGIBILITY_OK && e != ELIGIBILITY_NOT_LISTED)
-                        return false;
+                        return NO_WAIT;
         }
-        return true;
+        return wait_until(instant_add(c->peer[p->to].config_since, CONFIG_MISMATCH_GRACE),
+                          "%s has loaded the new configuration", cluster_node_name(c, p->to));
 }
 
 /* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
@@ -241,6 +247,27 @@ static bool failover_is_delayed(const struct cluster *c, uint8_t g, uint8_t owne
         return instant_before(c->now, failover_delay_end(c, g, owner));
 }
 
+struct wait cluster_leader_wait(const struct cluster *c, uint8_t group)
+{
+        const struct assignment *a = group_assignment(c, group);
+        struct placement_query q;
+        struct placement placement[CLUSTER_GROUPS_MAX];
+
+        if (!cluster_is_leader_with_lease(c) || !a || a->owner == NODE_NONE ||
+            c->state.document.maintenance || maintenance_is_suspended(c, group))
+                return NO_WAIT;
+        if (!peer_is_online(c, a->owner) && instant_before(c->now, failover_delay_end(c, group, a->owner)))
+                return wait_until(failover_delay_end(c, group, a->owner), "%s has returned",
+                                  cluster_node_name(c, a->owner));
+        for (uint8_t node = 0; node < c->settings->node_count; node++)
+                if (peer_is_online(c, node) && is_reload_pending(c, node)) {
+                        placement_build_query(c, &q);
+                        placement_compute(&q, placement);
+                        return await_reload(c, &placement[group]);
+                }
+        return NO_WAIT;
+}
+
 static void place_group(struct cluster *c, const struct placement_query *q, uint8_t g,
                         const struct placement *p, bool now)
 {
@@ -334,7 +361,7 @@ static void place_colocated_groups(struct cluster *c, const struct placement_que
         bool now = p->to != NODE_NONE && !node_owns_all_groups(c, unit, p->to) && may_move_now(c, q, unit, p);
 
         cancel_stalled_move(c, p);
-        if (should_await_ready_nodes(c, q, p) || should_await_reload(c, p))
+        if (should_await_ready_nodes(c, q, p) || await_reload(c, p).reason[0])
                 return;
         if (failure_policy_forbids_move(c, unit, p->reason))
                 return;

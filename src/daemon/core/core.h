@@ -145,6 +145,7 @@ struct core {
                         bool is_trial; /* see cluster_action.trial */
                         uint8_t as_standby; /* the enum verification for the time when the group does not run here */
                 } verification;
+                bool was_waiting;   /* at the last core_waits_update() */
                 bool retry_alerted; /* an alert has reported a failure in the present series of retries */
                 /* an alert has reported the group as down, and none has reported its recovery yet */
                 bool down_alerted;

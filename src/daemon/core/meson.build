@@ -8,7 +8,7 @@ helpers += {'haven-core': {
                                 'control/run_cgroup.c', 'group/connections.c',
                                 'group/freezing.c', 'group/group.c', 'group/health.c', 'group/keep.c',
                                 'group/verification.c', 'control/drain.c', 'control/outage.c', 'group/maintenance.c', 'group/notify.c', 'group/ocf_attributes.c', 'group/replication.c', 'group/restart_times.c', 'group/run_commands.c',
-                                'group/start_times.c', 'monitoring/check_results.c', 'monitoring/excuses.c', 'monitoring/incidents.c', 'monitoring/problem_alerts.c', 'monitoring/watch.c', 'monitoring/watch_state.c', 'monitoring/watch_view.c',
+                                'group/start_times.c', 'group/waits.c', 'monitoring/check_results.c', 'monitoring/excuses.c', 'monitoring/incidents.c', 'monitoring/problem_alerts.c', 'monitoring/watch.c', 'monitoring/watch_state.c', 'monitoring/watch_view.c',
                                 'problems/addresses.c', 'problems/arbiter.c', 'problems/clients.c',
                                 'problems/fencing.c', 'problems/groups.c', 'problems/links.c',
                                 'problems/missing_files.c', 'problems/monitoring.c', 'problems/nodes.c', 'problems/inspection.c',

@@ -223,11 +223,15 @@ static bool wants_replay(const struct ipvs_sync *s)
         return !s->d->active && !s->d->ipvs.has_connections && instant_before(instant_now(), s->active_until);
 }
 
-bool director_awaits_connections(struct director *d)
+struct wait director_awaits_connections(struct director *d)
 {
         struct ipvs_sync *s = d->ipvs.sync;
 
-        return s && (s->is_awaited = wants_replay(s) && instant_before(instant_now(), s->wait_until));
+        if (!s)
+                return NO_WAIT;
+        s->is_awaited = wants_replay(s) && instant_before(instant_now(), s->wait_until);
+        return s->is_awaited ? (struct wait){s->wait_until, "the director has received the open connections"}
+                             : NO_WAIT;
 }
 
 bool director_lacks_connections(const struct director *d)
@@ -303,7 +307,7 @@ static void on_timer(void *user)
                 open_socket(s, d->setup.sync.interface);
         end_handover(s);
         send_beacon(s, d->active ? FROM_ACTIVE : wants_replay(s) ? WANTS_REPLAY : 0);
-        if (s->is_awaited && !director_awaits_connections(d))
+        if (s->is_awaited && !director_awaits_connections(d).reason[0])
                 d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE,
                                   d->ipvs.has_connections ? "has received the open connections"
                                                           : "no longer waits for the open connections");

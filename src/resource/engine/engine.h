@@ -10,6 +10,7 @@
 #pragma once
 
 #include "base/instant.h"
+#include "cluster/wait.h"
 #include "config/config.h"
 #include "net/address/vip.h"
 
@@ -290,6 +291,8 @@ void engine_announce_addresses(struct engine *e, int group);
 /* Returns true if this node is ineligible for the group because its local data is not usable. That data can
  * be a mirrored directory, a director's ldirectord file, or a database replica. */
 bool engine_lacks_usable_data(const struct engine *e, int group);
+/* Returns what the start of the group, or the preparation of its switchover, waits for on this node. */
+struct wait engine_get_wait(const struct engine *e, int group);
 /* The required virtual IPs of a group on this node. */
 struct engine_interfaces {
         unsigned served;         /* The number of addresses whose interface has a carrier. */

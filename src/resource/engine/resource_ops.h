@@ -173,9 +173,9 @@ struct resource_ops {
         /* Tells a mirror which node owns its group. `owner` can be this node, and is -1 if there is no owner.
          * See engine_set_group_owner(). Called repeatedly on the nodes of the group. May be NULL. */
         void (*set_owner)(struct resource *r, int owner, struct engine_epoch epoch, bool planned);
-        /* Returns true if this node, the target of a switchover, still has to catch up, so that the old owner
-         * must keep serving. Called again after each event of the resource. May be NULL. */
-        bool (*delays_switchover)(struct resource *r, struct engine_epoch epoch);
+        /* Returns what this node, the target of a switchover, waits for while the old owner keeps serving.
+ * Called again after each event of the resource. May be NULL. */
+        struct wait (*delays_switchover)(struct resource *r, struct engine_epoch epoch);
         /* Called when this node's lease expiry (context->lease_end) changes; may be NULL. */
         void (*renew_lease)(struct resource *r);
         /* Called when the lease has expired before the group stopped (engine_on_lease_expired()). May be

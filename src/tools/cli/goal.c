@@ -296,7 +296,8 @@ struct goal_waiter {
         struct control_connection connection;
         struct view *view;
         enum goal_state state;
-        instant since; /* when `state` last changed */
+        instant since;                   /* when `state` last changed */
+        uint32_t shown_wait[GROUPS_MAX]; /* a hash of the reason that was last printed for each group */
 };
 
 static void set_goal_state(struct goal_waiter *w, enum goal_state state)
@@ -304,6 +305,19 @@ static void set_goal_state(struct goal_waiter *w, enum goal_state state)
         if (state != w->state)
                 w->since = instant_now();
         w->state = state;
+}
+
+static void print_new_waits(struct goal_waiter *w)
+{
+        char text[VIEW_WAIT_TEXT_SIZE];
+
+        for (int i = 0; i < w->view->group_count; i++) {
+                const struct view_group *g = &w->view->group[i];
+
+                if (g->wait.reason[0] && text_hash(g->wait.reason) != w->shown_wait[i])
+                        fprintf(stderr, "%s: %s\n", g->name, view_format_wait(&g->wait, text));
+                w->shown_wait[i] = text_hash(g->wait.reason);
+        }
 }
 
 static void handle_status_line(struct goal_waiter *w, const json_t *line)
@@ -314,6 +328,8 @@ static void handle_status_line(struct goal_waiter *w, const json_t *line)
                 set_goal_state(w, goal_evaluate(w->goal, w->view));
                 if (w->goal->on_progress)
                         w->goal->on_progress(w->goal, w->view, w->state);
+                if (w->state == GOAL_PENDING)
+                        print_new_waits(w);
                 return;
         }
         text_copy(w->goal->text, GOAL_TEXT_SIZE,

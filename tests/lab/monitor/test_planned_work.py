@@ -1,4 +1,6 @@
 """Planned work notifies nobody, but only for the time that haven-alerts(7) allows."""
+import pathlib
+
 import pytest
 
 from lab import now, sleep, wait_for
@@ -145,10 +147,32 @@ def test_switchover_that_waits_for_a_job_is_no_outage(lab, cluster, prober, word
         sleep(19)
         assert outages(c) == [] and client.node() == "alpha"
         assert described(c) == ("starting", "waiting-for-programs", "still running on alpha, until " + JOBS_EXIT)
-    assert command.wrapper.wait(10) == 0 and (JOBS_EXIT in command.output() or words[0] == "standby")
+        web = c["beta"].status()["groups"][0]
+        assert (web["wait_node"], web["wait_text"]) == ("alpha", JOBS_EXIT) and abs(now() + web["wait_left_us"] / 1e6 - began - 62) < 0.1
+    assert command.wrapper.wait(10) == 0 and command.output().count("web: alpha waits until %s, for at most 1 min" % JOBS_EXIT) == 1
+    assert [e["code"] for e in c["alpha"].events() if e["kind"] == "group-waits"] == ["waiting-for-programs"]
     assert 60 <= c.watcher.taken(c.address, "beta", began) < 60.5
     sleep(30)
     assert alert.summaries() == [] and client.longest(began, now()) <= 0.1
+
+
+def test_delayed_failover_shows_its_deadline(cluster):
+    c = start(cluster(groups=[group_text("web", PAIR, "10.77.0.111", "failover-delay = 30s")]))
+    c.power_cut("alpha")
+    sleep(10)
+    assert "beta waits until alpha has returned, for at most 20 s" in c["beta"].haven("status").stdout
+    c.wait_group("web", "beta", timeout=21)
+    assert "wait_text" not in c.group_status("web")
+
+
+def test_move_that_waits_for_a_reload_says_so(cluster):
+    c = start(cluster(groups=[group_text("web", PAIR, "10.77.0.111")]))
+    path = pathlib.Path(c.config_path("alpha"))
+    path.write_text(path.read_text().replace("{alpha, beta}", "{beta}"))
+    c["alpha"].haven("reload")
+    sleep(4.5)
+    assert "alpha waits until beta has loaded the new configuration, for at most 6 s" in c["beta"].haven("status").stdout
+    c.wait_group("web", "beta", timeout=7)
 
 
 def test_groups_that_wait_for_the_job_of_another_are_no_outage(lab, cluster):

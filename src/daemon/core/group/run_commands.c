@@ -14,6 +14,7 @@
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/core/group/killed_jobs.h"
+#include "daemon/core/group/waits.h"
 #include "resource/engine/exec/cgroup.h"
 
 #include <errno.h>
@@ -100,14 +101,19 @@ static bool has_lock_at(const struct run_commands *r, off_t offset)
         return is_locked(r->fd, offset) || is_locked(r->unlinked_fd, offset);
 }
 
-/* Returns whether the grace periods of all commands have ended. A `haven run` that still exists then is suspended
- * or hung. One that has no cgroup, or is of an earlier release, publishes no grace period. */
-static bool is_grace_over(const struct run_commands *r, uint32_t group, instant since)
+/* Returns when the grace periods of all commands end. A `haven run` that still exists then is suspended or
+ * hung. One that has no cgroup, or is of an earlier release, publishes no grace period. */
+static instant get_grace_end(const struct run_commands *r, const struct delayed_stop *stop)
 {
-        off_t start = run_commands_grace_offset(group);
+        off_t start = run_commands_grace_offset(stop->id), last = 0;
 
-        return has_lock_at(r, start) &&
-               !has_lock_at(r, start + span_between(since, instant_now()).us / span_s(1).us);
+        if (!has_lock_at(r, start))
+                return INSTANT_NEVER;
+        for (off_t step = (run_commands_grace_offset(1) - run_commands_grace_offset(0)) / 2; step > 0;
+             step /= 2)
+                if (has_lock_at(r, start + last + step))
+                        last += step;
+        return instant_add(stop->since, span_s(last + 1));
 }
 
 bool core_has_run_commands(const struct core *core, int group)
@@ -170,6 +176,22 @@ static bool must_wait_for_drain(const struct core *core, int group)
                instant_before(instant_now(), core->drain_end);
 }
 
+struct wait core_get_stop_wait(struct core *core, int group)
+{
+        const struct run_commands *r = core->runs;
+
+        for (size_t i = 0; r && i < r->count; i++) {
+                if (r->stopping[i].id != core->config->group[group].id)
+                        continue;
+                if (must_wait_for_commands(core, r->stopping[i].id))
+                        return wait_until(get_grace_end(r, &r->stopping[i]),
+                                          "the programs started by 'haven run' have exited");
+                if (must_wait_for_drain(core, group))
+                        return wait_until(core->drain_end, "the directors have drained this node");
+        }
+        return NO_WAIT;
+}
+
 static bool are_resources_running(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -205,7 +227,8 @@ static void on_poll_timer(uv_timer_t *timer)
         for (size_t i = r->count; i-- > 0;) {
                 uint32_t id = r->stopping[i].id;
                 int group = core_group_index(core->config, id);
-                bool waits = must_wait_for_commands(core, id) && !is_grace_over(r, id, r->stopping[i].since);
+                bool waits = must_wait_for_commands(core, id) &&
+                             instant_before(instant_now(), get_grace_end(r, &r->stopping[i]));
 
                 if (group >= 0)
                         report_wait(core, group, &r->stopping[i], waits);
@@ -227,16 +250,16 @@ void core_stop_group_after_commands(struct core *core, int group)
         for (size_t i = 0; i < r->count; i++)
                 if (r->stopping[i].id == g->id)
                         return;
-        if (must_wait_for_commands(core, g->id)) {
-                core_log_event(
-                        core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
-                        "waiting for the programs started by 'haven run' to exit before the group stops; the programs have been notified");
-        } else if (!must_wait_for_drain(core, group)) {
+        bool has_commands = must_wait_for_commands(core, g->id);
+        if (!has_commands && !must_wait_for_drain(core, group)) {
                 stop_group_now(core, group);
                 return;
         }
         r->stopping[r->count++] = (struct delayed_stop){.id = g->id, .since = instant_now()};
         uv_timer_start(&r->timer, on_poll_timer, POLL_INTERVAL_MS, POLL_INTERVAL_MS);
+        struct wait wait = core_get_stop_wait(core, group);
+        if (has_commands && wait.reason[0])
+                core_announce_wait(core, group, &wait, CODE_WAITING_FOR_PROGRAMS);
 }
 
 void core_try_freeze_group(struct core *core, int group, struct epoch epoch)

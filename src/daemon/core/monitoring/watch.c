@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "config/alert.h"
+#include "daemon/core/group/waits.h"
 #include "daemon/core/monitoring/excuses.h"
 #include "monitor/watch/trap_record.h"
 
@@ -446,6 +447,7 @@ static void on_tick(void *user)
 
         core_watch_update(mon->core);
         if (mon->core->problems && !mon->core->exiting) {
+                core_waits_update(mon->core);
                 monitoring_update_excuses(mon);
                 monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
                 monitoring_update_incidents(mon, get_alert_delivery_role(mon, instant_now()));

@@ -10,6 +10,7 @@
 #include "daemon/core/config/admin.h"
 #include "daemon/core/group/freezing.h"
 #include "daemon/core/group/maintenance.h"
+#include "daemon/core/group/waits.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/status/simulate.h"
@@ -277,6 +278,7 @@ static void fill_group_status(struct core *core, int group, instant now, struct 
         format_node_names(core, get_nodes_running_group(core, group, now), v->running_on,
                           sizeof(v->running_on));
         fill_kept_connections(core, group, v);
+        v->wait = core_find_wait(core, group);
         fill_eligibility(core, group, v);
         fill_resource_status(core, group, cluster_holds_group(core->cluster, g->id), v);
         fill_check_status(core, group, v);

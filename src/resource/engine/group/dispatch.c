@@ -90,15 +90,16 @@ void resource_group_teardown(struct resource_group *g)
                         resource_teardown(g->stop_queue[i].resource);
 }
 
-bool group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r)
+struct wait group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r)
 {
         if (r->ops == &resource_ops_address || r->config.kind == RESOURCE_MIRROR)
-                return false;
+                return NO_WAIT;
         for (const struct resource_group *other = g->context->groups; other; other = other->next)
                 for (size_t i = 0; i < other->count; i++)
                         if (mirror_is_recovering(other->resource[i]))
-                                return true;
-        return false;
+                                return wait_until(INSTANT_NEVER, "the mirror %s has recovered",
+                                                  other->resource[i]->config.name);
+        return NO_WAIT;
 }
 
 void engine_update_last_use(struct engine *e, int group, bool runs_elsewhere)
@@ -118,15 +119,26 @@ int engine_find_last_node(const struct engine *e, int group)
         return mirror_last_use_find(setup, &setup->config->group[group], "").node;
 }
 
-bool group_delays_switchover(struct resource_group *g)
+struct wait group_delays_switchover(struct resource_group *g)
 {
-        bool any = false;
+        struct wait longest = NO_WAIT;
 
-        for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->ops->delays_switchover &&
-                    !config_resource_is_independent(&g->resource[i]->config))
-                        any |= g->resource[i]->ops->delays_switchover(g->resource[i], g->epoch);
-        return any;
+        for (size_t i = 0; i < g->count; i++) {
+                struct resource *r = g->resource[i];
+                if (!r->ops->delays_switchover || config_resource_is_independent(&r->config))
+                        continue;
+                struct wait wait = r->ops->delays_switchover(r, g->epoch);
+                if (wait.reason[0] && !instant_before(wait.deadline, longest.deadline))
+                        longest = wait;
+        }
+        return longest;
+}
+
+struct wait engine_get_wait(const struct engine *e, int group)
+{
+        const struct resource_group *g = engine_group(e, group);
+
+        return g->state == GROUP_STARTING ? g->wait : NO_WAIT;
 }
 
 bool resource_group_is_stopping(const struct resource_group *g)

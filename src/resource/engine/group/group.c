@@ -370,9 +370,18 @@ static bool report_if_serving(struct resource_group *g)
         return true;
 }
 
+/* Records the wait for the status, and returns whether there is one. */
+static bool must_wait(struct resource_group *g, struct wait wait)
+{
+        g->wait = wait;
+        return wait.reason[0];
+}
+
 static bool step_starting(struct resource_group *g)
 {
         bool more, awaits_provider = false;
+
+        g->wait = NO_WAIT;
 
         if (step_pending_reload(g, &more) ||
             (g->was_fully_started && abandon_recovery_if_in_maintenance(g, g->count, &more)))
@@ -400,8 +409,9 @@ static bool step_starting(struct resource_group *g)
                 if (r->state == RESOURCE_STARTING || r->state == RESOURCE_STOPPING ||
                     (awaits_provider && r->ops != &resource_ops_address) || defer_if_time_slice_used(g, r))
                         return false;
-                if (group_waits_for_dependency_reload(g) || group_waits_for_remote_stray(g, r) ||
-                    group_waits_for_mirror_recovery(g, r)) {
+                if (must_wait(g, group_waits_for_dependency_reload(g)) ||
+                    must_wait(g, group_waits_for_remote_stray(g, r)) ||
+                    must_wait(g, group_waits_for_mirror_recovery(g, r))) {
                         group_schedule_poll(g);
                         return false;
                 }
@@ -416,13 +426,13 @@ static bool step_starting(struct resource_group *g)
         }
         if (awaits_provider)
                 return false;
-        if (g->start_scope == ENGINE_START_WARM && group_waits_for_remote_stray(g, NULL)) {
+        if (g->start_scope == ENGINE_START_WARM && must_wait(g, group_waits_for_remote_stray(g, NULL))) {
                 /* Waiting causes no outage, because the old owner keeps serving until this node reports that
                  * its warm resources have started. */
                 group_schedule_poll(g);
                 return false;
         }
-        if (g->start_scope == ENGINE_START_WARM && group_delays_switchover(g))
+        if (g->start_scope == ENGINE_START_WARM && must_wait(g, group_delays_switchover(g)))
                 return false;
         enter_up_state(g);
         return true;

@@ -91,6 +91,8 @@ struct resource_group {
         /* When the group began to wait for another node to stop a resource that was started there outside
          * haven; 0 if the group is not waiting. */
         instant waiting_since;
+        struct wait
+                wait; /* What the last step of a start has waited for, other than a resource's own start. */
 
         enum group_state state;
         struct engine_epoch epoch;
@@ -210,8 +212,8 @@ size_t resource_list_find(struct resource *const *list, size_t count, const stru
  * group cannot be stopped, the function sets `reload_postponed`. If this group is then no longer fully
  * running (`untouched_by_reload` is false), the function also sets `start_abandoned`. */
 bool group_waits_for_dependents(struct resource_group *g);
-/* Returns true if a reload is restarting a group on which this one depends. */
-bool group_waits_for_dependency_reload(const struct resource_group *g);
+/* Waits while a reload is restarting a group on which this one depends. */
+struct wait group_waits_for_dependency_reload(const struct resource_group *g);
 /* Clears the group's `reloading` state. Called when the group is up again after a configuration reload, or
  * will not come up. */
 void group_end_reloading(struct resource_group *g);
@@ -306,9 +308,9 @@ void group_on_stray_resource(struct resource_group *g, struct resource *r);
 /* Handles the failed stop of a resource that was started outside haven. */
 void group_on_stray_stop_failed(struct resource_group *g);
 void group_publish_stray_note(struct resource_group *g);
-/* Returns true if `r` must not start yet, because it might be running on another node. If `r` is NULL, the
- * question applies to any resource. */
-bool group_waits_for_remote_stray(struct resource_group *g, struct resource *r);
+/* Makes `r` wait while it might be running on another node. If `r` is NULL, the
+ * wait applies to any resource. */
+struct wait group_waits_for_remote_stray(struct resource_group *g, struct resource *r);
 
 /* Carries out a queued reload, once the current reload has no more resources to stop. */
 void group_apply_queued_reload(struct resource_group *g);
@@ -321,8 +323,7 @@ bool group_is_less_preferred(const struct resource_group *g);
 /* The event callback for resource_new(). `user` is the group. */
 void group_on_resource_event(void *user, struct resource *r, enum resource_event event, const char *text,
                              const char *message);
-/* Returns true if this node is the target of a switchover, and a resource still has to catch up on its data
- * before the old owner may stop. */
-bool group_delays_switchover(struct resource_group *g);
-/* Returns true if `r` must not start yet, because it might read a partly written file in any group's mirror. */
-bool group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r);
+/* Returns the longest wait of the resources on the target of a switchover, before the old owner may stop. */
+struct wait group_delays_switchover(struct resource_group *g);
+/* Makes `r` wait while it might read a partly written file in any group's mirror. */
+struct wait group_waits_for_mirror_recovery(const struct resource_group *g, const struct resource *r);

@@ -20,7 +20,7 @@
 #define PROBLEM_HOLD_TIME span_s(10)
 
 /* Returns whether `at` has been reached. Otherwise makes sure that the group takes a step at that time. */
-static bool wait_until(struct resource_group *g, instant at)
+static bool delay_until(struct resource_group *g, instant at)
 {
         instant now = instant_now();
 
@@ -120,9 +120,9 @@ bool group_on_independent_event(struct resource_group *g, struct resource *r, en
 static bool may_start(struct resource_group *g, struct resource *r)
 {
         if (r->config.stopped || group_resource_needs_stop(r, false) ||
-            (r->maintenance && g->was_fully_started) || !wait_until(g, r->retry.due))
+            (r->maintenance && g->was_fully_started) || !delay_until(g, r->retry.due))
                 return false;
-        if (group_waits_for_remote_stray(g, r)) {
+        if (group_waits_for_remote_stray(g, r).reason[0]) {
                 group_schedule_poll(g);
                 return false;
         }
@@ -155,13 +155,13 @@ bool group_start_skips(struct resource_group *g, struct resource *r)
         if (r->state != RESOURCE_STARTING)
                 return !may_start(g, r);
         /* `haven restart` waits for the result. */
-        return (!g->manual_restart && wait_until(g, instant_add(r->retry.since, START_WAIT)));
+        return (!g->manual_restart && delay_until(g, instant_add(r->retry.since, START_WAIT)));
 }
 
 static bool must_stop(struct resource_group *g, const struct resource *r)
 {
         if (r->state == RESOURCE_STOP_FAILED || (r->config.stopped && r->stray))
-                return wait_until(g, r->retry.due);
+                return delay_until(g, r->retry.due);
         if (r->config.stopped)
                 return r->state != RESOURCE_STOPPED && r->state != RESOURCE_STOPPING;
         return r->state == RESOURCE_FAILED || r->probe_failed;
@@ -196,7 +196,7 @@ bool group_step_independent(struct resource_group *g)
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
                 if (is_managed_here(g, r) && may_start(g, r)) {
-                        if (group_waits_for_mirror_recovery(g, r)) {
+                        if (group_waits_for_mirror_recovery(g, r).reason[0]) {
                                 group_schedule_poll(g);
                                 return false;
                         }

@@ -330,12 +330,12 @@ bool group_waits_for_dependents(struct resource_group *g)
         return waits;
 }
 
-bool group_waits_for_dependency_reload(const struct resource_group *g)
+struct wait group_waits_for_dependency_reload(const struct resource_group *g)
 {
         for (const struct resource_group *first = g->context->groups; first; first = first->next)
                 if (first->reloading && !first->reload_postponed && group_starts_after(g, first))
-                        return true;
-        return false;
+                        return wait_until(INSTANT_NEVER, "the group %s has restarted", first->name);
+        return NO_WAIT;
 }
 
 /* ---- `haven restart`, which uses the same order ---- */

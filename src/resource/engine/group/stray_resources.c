@@ -418,7 +418,7 @@ static void report_waiting_for_node(struct resource_group *g, struct resource *r
         group_send_report(g, ENGINE_RESOURCE_FAILED, text);
 }
 
-bool group_waits_for_remote_stray(struct resource_group *g, struct resource *r)
+struct wait group_waits_for_remote_stray(struct resource_group *g, struct resource *r)
 {
         const struct config *c = g->context->setup.config;
 
@@ -427,9 +427,10 @@ bool group_waits_for_remote_stray(struct resource_group *g, struct resource *r)
                 struct resource *blocked = note ? find_blocked_resource(g, note, r) : NULL;
                 if (blocked) {
                         report_waiting_for_node(g, blocked, note, c->node[node].name);
-                        return true;
+                        return wait_until(INSTANT_NEVER, "%s has confirmed that %s %s is not running there",
+                                          c->node[node].name, blocked->ops->name, blocked->config.name);
                 }
         }
         g->waiting_since = INSTANT_LONG_AGO;
-        return false;
+        return NO_WAIT;
 }

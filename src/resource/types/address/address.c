@@ -422,10 +422,11 @@ static void vip_resource_announce(struct resource *r)
         address_announce(as_address_resource(r)->address);
 }
 
-static bool vip_resource_delays_switchover(struct resource *r, struct engine_epoch epoch)
+static struct wait vip_resource_delays_switchover(struct resource *r, struct engine_epoch epoch)
 {
-        return as_address_resource(r)->provider &&
-               address_provider_delays_switchover(as_address_resource(r)->provider, epoch);
+        return as_address_resource(r)->provider
+                       ? address_provider_delays_switchover(as_address_resource(r)->provider, epoch)
+                       : NO_WAIT;
 }
 
 static const char *vip_resource_status_name(const struct resource *r)

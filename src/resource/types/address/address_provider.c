@@ -508,13 +508,21 @@ void address_provider_verify(struct address_provider *p)
         refresh_cloud_request(p);
 }
 
-bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch)
+static struct wait describe_switchover_wait(const struct address_provider *p)
+{
+        if (p->switchover.stage == SWITCHOVER_NONE)
+                return NO_WAIT;
+        return wait_until(p->switchover.deadline, "the provider's API has confirmed that %s can be assigned",
+                          p->r->config.name);
+}
+
+struct wait address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch)
 {
         /* Test the API only once per switchover. Also skip the test if this node has already asked that
          * others be preferred: it was chosen anyway, so no other node can run the group. The last known
          * holder does not need the API. */
         if (p->avoided || is_holder(p) || is_same_epoch(p->switchover.epoch, epoch))
-                return p->switchover.stage != SWITCHOVER_NONE;
+                return describe_switchover_wait(p);
         p->switchover.epoch = epoch;
         p->switchover.stage = SWITCHOVER_CHECKING;
         p->switchover.failures = 0;
@@ -523,7 +531,7 @@ bool address_provider_delays_switchover(struct address_provider *p, struct engin
         request_switchover_check(p);
         refresh_cloud_request(p);
         loop_timer_set_soon(p->timer);
-        return true;
+        return describe_switchover_wait(p);
 }
 
 bool address_provider_declines_switchover(const struct address_provider *p)

@@ -28,8 +28,8 @@ void address_provider_stop(struct address_provider *p);
 /* Checks at once that the cloud provider still routes the address to this node, because another node might
  * have reassigned it. */
 void address_provider_verify(struct address_provider *p);
-/* Returns true while the switchover to this node must wait for a check of the provider's API. */
-bool address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch);
+/* Makes the switchover to this node wait for a check of the provider's API. */
+struct wait address_provider_delays_switchover(struct address_provider *p, struct engine_epoch epoch);
 /* Returns true while this node refuses to be the target of a switchover, because its test of the cloud
  * provider's API has failed. */
 bool address_provider_declines_switchover(const struct address_provider *p);

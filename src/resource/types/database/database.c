@@ -471,7 +471,7 @@ static void on_tick(void *user)
         if (db->helper)
                 check_for_hang(db);
         /* A switchover is waiting for this replica to catch up. Send an event to make the group call
-         * database_is_catching_up() again. If the replica is still lagging, that call sets
+         * database_await_catch_up() again. If the replica is still lagging, that call sets
          * `primary_is_waiting` again. */
         if (db->switchover.primary_is_waiting) {
                 db->switchover.primary_is_waiting = false;
@@ -670,9 +670,10 @@ static void database_resource_report_problems(struct resource *r, const struct p
         replica_switchover_report_problems(&as_database_resource(r)->switchover, r, to);
 }
 
-static bool database_is_catching_up(struct resource *r, struct engine_epoch epoch)
+static struct wait database_await_catch_up(struct resource *r, struct engine_epoch epoch)
 {
-        return replica_switchover_must_wait(&as_database_resource(r)->switchover);
+        return replica_switchover_wait(&as_database_resource(r)->switchover, r,
+                                       &as_database_resource(r)->placement);
 }
 
 void resource_set_replica_placement(struct resource *r, const struct replica_placement *placement)
@@ -702,7 +703,7 @@ const struct replica_view *resource_get_replica_view(const struct resource *r)
                 .teardown = database_resource_teardown, .status_name = database_resource_status_name,        \
                 .set_replication = database_resource_set_replication,                                        \
                 .report_problems = database_resource_report_problems,                                        \
-                .delays_switchover = database_is_catching_up,                                                \
+                .delays_switchover = database_await_catch_up,                                                \
         }
 
 const struct resource_ops resource_ops_postgresql = DATABASE_RESOURCE_OPS("postgresql");

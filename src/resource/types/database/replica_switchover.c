@@ -23,10 +23,24 @@ void replica_switchover_set_placement(struct replica_switchover *s, const struct
                                                  .primary_is_waiting = s->primary_is_waiting};
 }
 
-bool replica_switchover_must_wait(struct replica_switchover *s)
+static instant get_deadline(const struct replica_switchover *s, const struct resource *r,
+                            const struct replica_placement *placement)
 {
+        return instant_add(s->since, span_min(r->config.start_timeout,
+                                              placement->is_dropped ? DROPPED_TIMEOUT : CATCH_UP_TIMEOUT));
+}
+
+struct wait replica_switchover_wait(struct replica_switchover *s, const struct resource *r,
+                                    const struct replica_placement *placement)
+{
+        const struct data_observed_state *is = &resource_get_replica_view(r)->status;
+
         s->primary_is_waiting = !epoch_is_none(s->epoch) && !s->caught_up;
-        return s->primary_is_waiting;
+        if (!s->primary_is_waiting)
+                return NO_WAIT;
+        return wait_until(s->waits_for_slots ? INSTANT_NEVER : get_deadline(s, r, placement),
+                          "the replica has %s",
+                          is->awaits_slots && !is->behind ? "all failover slots" : "caught up");
 }
 
 static void handle_catch_up_timeout(struct replica_switchover *s, struct resource *r,
@@ -77,9 +91,8 @@ void replica_switchover_check_catch_up(struct replica_switchover *s, struct reso
         if (r->ineligible || s->caught_up)
                 return;
         s->caught_up = epoch_equal(is->caught_up, s->epoch);
-        span limit = placement->is_dropped ? DROPPED_TIMEOUT : CATCH_UP_TIMEOUT;
         if (!s->caught_up && s->primary_is_waiting &&
-            span_between(s->since, instant_now()).us > span_min(r->config.start_timeout, limit).us)
+            instant_before(get_deadline(s, r, placement), instant_now()))
                 handle_catch_up_timeout(s, r, placement);
 }
 

@@ -22,9 +22,9 @@ struct replica_switchover {
 
 void replica_switchover_set_placement(struct replica_switchover *s,
                                       const struct replica_placement *placement);
-/* Returns true if a switchover to this node is waiting for the replica to catch up, so that the old primary
- * must keep serving. See `delays_switchover` in struct resource_ops. */
-bool replica_switchover_must_wait(struct replica_switchover *s);
+/* Implements `delays_switchover` of struct resource_ops. */
+struct wait replica_switchover_wait(struct replica_switchover *s, const struct resource *r,
+                                    const struct replica_placement *placement);
 /* Checks whether the replica has caught up or has run out of time. Call this function after each report from
  * haven-data, and twice a second. Afterward, the caller must send RESOURCE_EV_REPLICA_STATUS, so that a group
  * that is waiting for the replica checks again. */

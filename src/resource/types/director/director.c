@@ -614,7 +614,7 @@ static void director_resource_set_ready(struct resource *r, bool is_ready, bool 
         director_set_eligible(as_director_resource(r)->director, is_ready && can_start(r), held);
 }
 
-static bool director_resource_delays_switchover(struct resource *r, struct engine_epoch epoch)
+static struct wait director_resource_delays_switchover(struct resource *r, struct engine_epoch epoch)
 {
         return director_awaits_connections(as_director_resource(r)->director);
 }

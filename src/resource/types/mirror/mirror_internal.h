@@ -114,7 +114,7 @@ void mirror_publish_database(const struct mirror_resource *m);
 int mirror_find_database(const struct mirror_resource *m, const char **ret_text);
 
 /* Defined in resource/types/mirror/switchover.c. */
-bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch);
+struct wait mirror_delays_switchover(struct resource *r, struct engine_epoch epoch);
 void mirror_check_catch_up_progress(struct mirror_resource *m);
 void mirror_stop_begin(struct mirror_resource *m);
 /* Reports the mirror as stopped once it is no longer the primary and, if necessary, the other nodes have

@@ -22,17 +22,26 @@
 
 /* --- The target --- */
 
-bool mirror_delays_switchover(struct resource *r, struct engine_epoch epoch)
+static instant get_catch_up_deadline(const struct mirror_resource *m)
+{
+        return instant_add(m->catch_up.since, span_min(m->r.config.start_timeout, CATCH_UP_TIMEOUT));
+}
+
+struct wait mirror_delays_switchover(struct resource *r, struct engine_epoch epoch)
 {
         struct mirror_resource *m = (struct mirror_resource *)r;
         struct mirror_catch_up *c = &m->catch_up;
 
         if (m->status.fork.timeline)
-                return false; /* This node does not follow the primary, so it cannot catch up. */
+                return NO_WAIT; /* This node does not follow the primary, so it cannot catch up. */
         if ((c->epoch.term != epoch.term || c->epoch.n != epoch.n) && m->planned &&
             mirror_has_remote_primary(m))
                 *c = (struct mirror_catch_up){.epoch = epoch, .since = instant_now()};
-        return c->since.us != INSTANT_LONG_AGO.us || c->timed_out_at.us != INSTANT_LONG_AGO.us;
+        bool has_timed_out = c->timed_out_at.us != INSTANT_LONG_AGO.us;
+        if (c->since.us == INSTANT_LONG_AGO.us && !has_timed_out)
+                return NO_WAIT;
+        return wait_until(has_timed_out ? INSTANT_NEVER : get_catch_up_deadline(m),
+                          "the mirror %s has caught up", r->config.name);
 }
 
 void mirror_check_catch_up_progress(struct mirror_resource *m)
@@ -57,9 +66,7 @@ void mirror_check_catch_up_progress(struct mirror_resource *m)
                         caught_up
                                 ? "has caught up with the primary"
                                 : "has stopped catching up for the switchover, because the switchover is no longer pending or the mirror has no primary");
-        } else if (c->since.us != INSTANT_LONG_AGO.us &&
-                   span_between(c->since, now).us >
-                           span_min(m->r.config.start_timeout, CATCH_UP_TIMEOUT).us) {
+        } else if (c->since.us != INSTANT_LONG_AGO.us && instant_before(get_catch_up_deadline(m), now)) {
                 c->since = INSTANT_LONG_AGO;
                 c->timed_out_at = now;
         }

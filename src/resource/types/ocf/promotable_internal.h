@@ -228,4 +228,4 @@ bool ocf_replication_has_final_position(const struct promotable_resource *p);
 /* Returns true if this node is the target of a switchover, and has let the source begin to stop. */
 bool ocf_replication_is_accepted_target(const struct promotable_resource *p);
 /* Implements `delays_switchover` of struct resource_ops. */
-bool ocf_replication_delays_switchover(struct resource *r, struct engine_epoch epoch);
+struct wait ocf_replication_delays_switchover(struct resource *r, struct engine_epoch epoch);

@@ -308,7 +308,7 @@ static void step_handover(struct promotable_resource *p)
 
 /* --- The target of a switchover --- */
 
-bool ocf_replication_delays_switchover(struct resource *r, struct engine_epoch epoch)
+struct wait ocf_replication_delays_switchover(struct resource *r, struct engine_epoch epoch)
 {
         struct promotable_resource *p = (struct promotable_resource *)r;
         struct replication_state *s = &p->replication;
@@ -321,7 +321,11 @@ bool ocf_replication_delays_switchover(struct resource *r, struct engine_epoch e
                 s->requested_at = INSTANT_LONG_AGO;
                 promotable_schedule_step(p);
         }
-        return s->target == TARGET_CATCHING_UP || s->target == TARGET_DECLINED;
+        if (s->target != TARGET_CATCHING_UP && s->target != TARGET_DECLINED)
+                return NO_WAIT;
+        return wait_until(s->target == TARGET_DECLINED ? INSTANT_NEVER
+                                                       : instant_add(s->target_since, CATCH_UP_TIMEOUT),
+                          "the replica of %s has caught up", r->config.name);
 }
 
 bool ocf_replication_is_accepted_target(const struct promotable_resource *p)

@@ -62,6 +62,8 @@ def test_switchover_that_waits_for_the_replica_is_no_outage(lab, cluster):
     sleep(40)
     assert db.c["beta"].status()["health"] != "critical" and writer.outage(began) <= 0.1
     assert db.c.group_status(GROUP)["text"] == "still running on alpha, until beta is ready to take over"
+    assert "beta waits until the replica has caught up, for at most 20 s" in db.c["alpha"].haven("status").stdout
+    assert [e["code"] for e in db.c["beta"].events() if e["kind"] == "group-waits"] == ["waiting"]
     db.set_flag("beta", "paused", False)
     writer.wait_commit("beta")
     assert not db.lost(writer)

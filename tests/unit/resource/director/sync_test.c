@@ -76,26 +76,26 @@ static void test_standby_waits_for_a_replay_without_gaps(void **state)
 
         d.ipvs.sync = &s;
         assert_true(director_lacks_connections(&d));
-        assert_false(director_awaits_connections(&d));
+        assert_false(director_awaits_connections(&d).reason[0]);
         on_message(&s, 2, FROM_ACTIVE | LAST_PART);
-        assert_true(director_awaits_connections(&d));
+        assert_true(director_awaits_connections(&d).reason[0]);
         on_message(&s, 1, FROM_ACTIVE);
         on_message(&s, 3, FROM_ACTIVE | LAST_PART);
-        assert_true(director_awaits_connections(&d));
+        assert_true(director_awaits_connections(&d).reason[0]);
         s.wait_until = instant_now();
-        assert_false(director_awaits_connections(&d));
+        assert_false(director_awaits_connections(&d).reason[0]);
         assert_true(director_lacks_connections(&d));
 
         on_message(&s, 1, FROM_ACTIVE);
         on_message(&s, 0, FROM_ACTIVE);
         on_message(&s, 2, FROM_ACTIVE | LAST_PART);
-        assert_false(director_awaits_connections(&d) || director_lacks_connections(&d));
+        assert_false(director_awaits_connections(&d).reason[0] || director_lacks_connections(&d));
 
         s.active_until = instant_now();
         on_message(&s, 0, FROM_ACTIVE);
-        assert_true(director_awaits_connections(&d));
+        assert_true(director_awaits_connections(&d).reason[0]);
         on_message(&s, 0, HAS_STOPPED);
-        assert_false(director_awaits_connections(&d));
+        assert_false(director_awaits_connections(&d).reason[0]);
 }
 
 int main(void)
