@@ -8,6 +8,9 @@
 #include "base/path.h"
 #include "base/text.h"
 
+#include <stdlib.h>
+#include <unistd.h>
+
 pid_t proc_next_pid(DIR *proc)
 {
         uint32_t pid;
@@ -43,4 +46,15 @@ char proc_read_state(pid_t pid, pid_t *ret_parent)
                 return 0;
         const char *end = strrchr(text, ')');
         return end && sscanf(end, ") %c %d", &state, ret_parent) == 2 ? state : 0;
+}
+
+int proc_next_socket(DIR *descriptors, unsigned *ret_inode)
+{
+        for (const struct dirent *e; (e = directory_next(descriptors));) {
+                char link[32] = "";
+                if (readlinkat(dirfd(descriptors), e->d_name, link, sizeof(link) - 1) > 0 &&
+                    sscanf(link, "socket:[%u]", ret_inode) == 1)
+                        return atoi(e->d_name);
+        }
+        return -1;
 }

@@ -15,5 +15,8 @@ bool proc_read_name(pid_t pid, char *name, size_t size);
 /* Returns the state letter of a process or thread, or 0 if it does not exist. */
 char proc_read_state(pid_t pid, pid_t *ret_parent);
 
+/* Returns the next descriptor that is a socket, or -1. `descriptors` is the result of opendir("/proc/PID/fd"). */
+int proc_next_socket(DIR *descriptors, unsigned *ret_inode);
+
 /* Returns whether packages are being installed. apt runs dpkg several times, with pauses in between. */
 bool proc_is_package_manager_running(void);

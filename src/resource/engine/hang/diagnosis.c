@@ -76,11 +76,7 @@ static void add_sockets(struct observation *o, pid_t pid, int program)
         auto_closedir DIR *descriptors = opendir(PATH_FORMAT("/proc/%d/fd", pid));
         uint32_t inode;
 
-        for (const struct dirent *e; (e = directory_next(descriptors));) {
-                char link[32] = "";
-                if (readlinkat(dirfd(descriptors), e->d_name, link, sizeof(link) - 1) == -1 ||
-                    sscanf(link, "socket:[%u]", &inode) != 1)
-                        continue;
+        while (proc_next_socket(descriptors, &inode) >= 0) {
                 if (ARRAY_RESERVE(o->socket, o->capacity, o->count + 1))
                         o->socket[o->count++] = (struct owned_socket){inode, program};
                 else

@@ -33,17 +33,13 @@ static void claim_sockets(struct survey *s, int program, pid_t pid, char state)
         auto_closedir DIR *descriptors = opendir(PATH_FORMAT("/proc/%d/fd", pid));
         uint32_t inode;
 
-        for (const struct dirent *e; (e = directory_next(descriptors));) {
-                char link[32] = "";
-                if (readlinkat(dirfd(descriptors), e->d_name, link, sizeof(link) - 1) == -1 ||
-                    sscanf(link, "socket:[%u]", &inode) != 1)
-                        continue;
+        for (int fd; (fd = proc_next_socket(descriptors, &inode)) >= 0;) {
                 struct listening_socket *l = survey_find_socket(s, inode);
                 if (!l)
                         continue;
                 l->owner = program;
                 l->pid = pid;
-                l->fd = atoi(e->d_name);
+                l->fd = fd;
                 l->has_running_holder |= state != 'T';
         }
 }
