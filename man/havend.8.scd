@@ -67,6 +67,8 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 :  Under systemd, suspends the groups' programs if all of havend hangs, and later ends them; see _disturbances.md_
 |  haven-follow
 :  Keeps the servers that a script or an agent starts through *su* in the cgroup of their resource
+|  haven-replies
+:  Finds UDP replies that leave from the wrong address
 |  haven-detached
 :  Keeps the shared memory after *haven detach*
 

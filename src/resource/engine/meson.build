@@ -21,3 +21,10 @@ helpers += {'haven-follow': {
   'sources': files('exec/follow_main.c'),
   'dependencies': [base],
 }}
+
+# Matches sampled UDP replies with their requests.
+helpers += {'haven-replies': {
+  'sources': files('hang/replies_main.c'),
+  'dependencies': [base],
+  'link_with': [sandbox_lib],
+}}

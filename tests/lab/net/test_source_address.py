@@ -1,6 +1,7 @@
 """The source addresses of a group's outgoing connections and UDP replies."""
 import pathlib
 import shutil
+import subprocess
 import sys
 
 import pytest
@@ -128,3 +129,11 @@ def test_udp_replies_from_the_wrong_address_are_reported(lab, servers):
     wait_cleared(c, "group-check-down")
     wait_cleared(c, "udp-reply-source")
     assert not told(c["alpha"], "group-broken")
+
+
+def test_packet_samples_keep_their_format():
+    """A query of port 53 at 10.77.0.111, its reply from 10.77.0.1, and an incomplete record."""
+    packets = ("00 4500003700004000401125410a4d00640a4d006f d4310035", "01 45000047000000004011659f0a4d00010a4d0064 0035d431")
+    samples = b"".join(bytes.fromhex(packet).ljust(45, b"\0") for packet in packets) + b"\1\x60"
+    helper = pathlib.Path(haven_program()).with_name("haven-replies")
+    assert subprocess.check_output([helper], input=samples) == b"53 10.77.0.100 10.77.0.111 10.77.0.1\n"

@@ -185,6 +185,7 @@ static struct socket_monitor *create_monitor(struct resource_context *context)
         if (!m)
                 return NULL;
         m->context = context;
+        (void)program_find_helper(&context->setup, "haven-replies", m->replies.helper);
         m->timer = loop_timer_new(setup.loop, begin_round, m);
         if (!m->timer || worker_new(&setup, &m->worker) != 0) {
                 socket_monitor_free(m);

@@ -1,23 +1,23 @@
 /* Compares the addresses of UDP requests and replies (replies.h). */
 #include "resource/engine/hang/replies.h"
 
+#include "base/child/environment.h"
+#include "base/child/spawn.h"
 #include "base/cleanup.h"
+#include "base/system/memory_file.h"
+#include "resource/engine/hang/packet_sample.h"
 
+#include <errno.h>
 #include <linux/filter.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
+#include <poll.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
-enum { IPV4_HEADER_SIZE = 20, IPV6_HEADER_SIZE = 40, CAPTURE_SIZE = IPV6_HEADER_SIZE + 4 };
 enum { DHCP_PORT = 67, DHCPV6_PORT = 547 }; /* Their clients accept a reply from any address. */
 
-#define PACKETS_MAX   256 /* In one round. The kernel drops what does not fit in the socket. */
 #define MEMORY_ROUNDS (3600 / SURVEY_INTERVAL_S) /* The clients might have given up, or been repaired. */
-
-struct datagram {
-        struct ip from, to;
-        uint16_t from_port, to_port;
-};
 
 /* ---- The packet socket ---- */
 
@@ -101,21 +101,6 @@ static void update_ports(struct reply_sampler *r, const struct survey *s)
 
 /* ---- Packets ---- */
 
-/* Returns false for an IPv4 packet with options. */
-static bool parse_headers(const uint8_t bytes[static CAPTURE_SIZE], struct datagram *ret_datagram)
-{
-        bool is_ipv6 = bytes[0] >> 4 == 6;
-        const uint8_t *udp = bytes + (is_ipv6 ? IPV6_HEADER_SIZE : IPV4_HEADER_SIZE);
-        const struct ip none = {.family = is_ipv6 ? AF_INET6 : AF_INET};
-        size_t size = ip_size(&none);
-
-        *ret_datagram = (struct datagram){none, none, (uint16_t)(udp[0] << 8 | udp[1]),
-                                          (uint16_t)(udp[2] << 8 | udp[3])};
-        memcpy(ret_datagram->from.bytes, udp - 2 * size, size);
-        memcpy(ret_datagram->to.bytes, udp - size, size);
-        return is_ipv6 || bytes[0] == 0x45;
-}
-
 static bool is_virtual_ip(const struct reply_sampler *r, const struct ip *ip)
 {
         for (size_t i = 0; i < r->virtual_ip_count; i++)
@@ -124,59 +109,92 @@ static bool is_virtual_ip(const struct reply_sampler *r, const struct ip *ip)
         return false;
 }
 
-/* A client might ask several addresses from one port, so a request to the reply's source is preferred. */
-static const struct datagram *find_request(const struct datagram *requests, size_t count,
-                                           const struct datagram *reply)
-{
-        const struct datagram *found = NULL;
-
-        for (const struct datagram *q = requests; q < requests + count; q++)
-                if (q->from_port == reply->to_port && q->to_port == reply->from_port &&
-                    ip_equal(&q->from, &reply->to) && (!found || ip_equal(&q->to, &reply->from)))
-                        found = q;
-        return found;
-}
-
 /* The source depends on the route, so only a correct reply to the same client shows a repair. */
-static void record_reply(struct survey *s, const struct datagram *request, const struct datagram *reply)
+static void record_reply(struct survey *s, uint16_t port, const struct wrong_reply *seen)
 {
         for (size_t i = 0; i < s->socket_count; i++) {
                 struct wrong_reply *w = &s->socket[i].wrong_reply;
-                if (s->socket[i].protocol != IPPROTO_UDP || s->socket[i].port != request->to_port)
+                if (s->socket[i].protocol != IPPROTO_UDP || s->socket[i].port != port)
                         continue;
-                if (!ip_equal(&request->to, &reply->from))
-                        *w = (struct wrong_reply){.client = request->from,
-                                                  .asked = request->to,
-                                                  .source = reply->from,
-                                                  .rounds_left = MEMORY_ROUNDS};
-                else if (ip_equal(&request->to, &w->asked) && ip_equal(&request->from, &w->client))
+                if (!ip_equal(&seen->asked, &seen->source))
+                        *w = *seen;
+                else if (ip_equal(&seen->asked, &w->asked) && ip_equal(&seen->client, &w->client))
                         w->rounds_left = 0;
         }
 }
 
+static void read_replies(const struct reply_sampler *r, struct survey *s, FILE *output)
+{
+        struct wrong_reply seen = {.rounds_left = MEMORY_ROUNDS};
+        char client[64], asked[64], source[64];
+        uint16_t port;
+
+        while (fscanf(output, "%hu %63s %63s %63s", &port, client, asked, source) == 4)
+                if (ip_parse(client, &seen.client) == 0 && ip_parse(asked, &seen.asked) == 0 &&
+                    ip_parse(source, &seen.source) == 0 && is_virtual_ip(r, &seen.asked))
+                        record_reply(s, port, &seen);
+}
+
+/* child_run() would copy haven-core's locked memory. */
+static void run_helper(char *path, int input, int output)
+{
+        struct async_spawn *spawn;
+
+        if (child_spawn_begin((char *[]){path, NULL}, CHILD_DEFAULT_ENVIRONMENT,
+                              (int[]){input, output, STDERR_FILENO}, 3, &spawn) != 0)
+                return;
+        struct pollfd created = {.fd = child_spawn_event_fd(spawn), .events = POLLIN};
+        (void)TEMP_FAILURE_RETRY(poll(&created, 1, -1));
+        pid_t pid = child_spawn_pid(spawn);
+        if (pid > 0)
+                (void)TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+        child_spawn_unref(spawn);
+}
+
+static void examine_samples(struct reply_sampler *r, struct survey *s, const struct packet_sample *samples,
+                            size_t count)
+{
+        auto_close int input = memory_file_create("packets", samples, count * sizeof(*samples));
+        auto_close int fd = memory_file_create("replies", "", 0);
+        auto_fclose FILE *output = input >= 0 && fd >= 0 ? fdopen(fd, "r") : NULL;
+
+        if (!output)
+                return;
+        run_helper(r->helper, input, take_fd(&fd));
+        if (fseek(output, 0, SEEK_SET) == 0)
+                read_replies(r, s, output);
+}
+
+/* Returns the number of samples up to the last outgoing one. The kernel drops what does not fit in the socket. */
+static size_t take_samples(int fd, struct packet_sample samples[static PACKET_SAMPLES_MAX])
+{
+        size_t count = 0, useful = 0;
+
+        for (int n = 0; n < PACKET_SAMPLES_MAX; n++) {
+                struct packet_sample sample = {0};
+                struct sockaddr_ll link = {0};
+                if (recvfrom(fd, sample.bytes, sizeof(sample.bytes), 0, (struct sockaddr *)&link,
+                             &(socklen_t){sizeof(link)}) == -1)
+                        break;
+                sample.is_outgoing = link.sll_pkttype == PACKET_OUTGOING;
+                if (sample.is_outgoing || link.sll_pkttype == PACKET_HOST)
+                        samples[count++] = sample;
+                if (sample.is_outgoing)
+                        useful = count;
+        }
+        return useful;
+}
+
 void reply_sampler_run(struct reply_sampler *r, struct survey *s)
 {
-        struct datagram requests[PACKETS_MAX], d;
-        size_t count = 0;
+        struct packet_sample samples[PACKET_SAMPLES_MAX];
+        size_t count = r->port_count > 0 ? take_samples(r->fd, samples) : 0;
 
         for (size_t i = 0; i < s->socket_count; i++) {
                 struct wrong_reply *w = &s->socket[i].wrong_reply;
                 w->rounds_left = w->rounds_left > 0 && is_virtual_ip(r, &w->asked) ? w->rounds_left - 1 : 0;
         }
-        for (int n = 0; r->port_count > 0 && n < PACKETS_MAX; n++) {
-                uint8_t bytes[CAPTURE_SIZE] = {0};
-                struct sockaddr_ll link = {0};
-                if (recvfrom(r->fd, bytes, sizeof(bytes), 0, (struct sockaddr *)&link,
-                             &(socklen_t){sizeof(link)}) == -1)
-                        break;
-                if (!parse_headers(bytes, &d))
-                        continue;
-                const struct datagram *request =
-                        link.sll_pkttype == PACKET_OUTGOING ? find_request(requests, count, &d) : NULL;
-                if (request && is_virtual_ip(r, &request->to))
-                        record_reply(s, request, &d);
-                else if (link.sll_pkttype == PACKET_HOST)
-                        requests[count++] = d;
-        }
+        if (count > 0)
+                examine_samples(r, s, samples, count);
         update_ports(r, s);
 }
