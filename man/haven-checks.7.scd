@@ -60,7 +60,8 @@ apply with *warm = yes*. The event *program-killed* names each program that is k
 ## Unread requests
 
 The kernel completes connections for a hung server, which therefore passes a plain *tcp* check. With or without a check, haven examines the
-queues of the listening sockets of each *service* and *process* every 2s. While requests are waiting:
+queues of the listening sockets of each *service*, *process*, *script* and *ocf* resource that is not promotable every 2s.
+While requests are waiting:
 
 - A program that has been suspended or deadlocked for 14s has failed, even during its start, and is stopped as a hung program. A program is
   deadlocked if its threads wait only for each other.

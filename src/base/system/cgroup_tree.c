@@ -8,6 +8,7 @@
 
 #include <fts.h>
 #include <signal.h>
+#include <string.h>
 #include <unistd.h>
 
 #define UNIFIED_ROOT "/sys/fs/cgroup"
@@ -18,6 +19,13 @@ void cgroup_tree_directory(const char *control_group, char *directory, size_t si
         bool is_unified = access(UNIFIED_ROOT "/cgroup.procs", F_OK) == 0;
 
         text_format(directory, size, "%s%s", is_unified ? UNIFIED_ROOT : HYBRID_ROOT, control_group);
+}
+
+const char *cgroup_tree_control_group(const char *directory)
+{
+        if (path_is_within(directory, HYBRID_ROOT))
+                return directory + strlen(HYBRID_ROOT);
+        return path_is_within(directory, UNIFIED_ROOT) ? directory + strlen(UNIFIED_ROOT) : "";
 }
 
 static void signal_members(const char *directory, int signal_number)

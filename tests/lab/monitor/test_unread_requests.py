@@ -61,6 +61,15 @@ def test_suspended_servers_are_restarted(lab, servers):
     wait_for(lambda: told(alpha, "group-restarted", "all processes of dns.service"), 10, "the dead server is restarted", 0.5)
 
 
+def test_deadlocked_server_of_an_agent_is_restarted(lab, servers):
+    c = servers(nodes=1, timing=NO_DEATH, prepare="ln -s /run /var/run", groups=[
+        'group web { nodes = alpha  ocf app { agent = heartbeat:anything  binfile = %s  cmdline_options = "-I %s tcp 2000 deadlock" } }\n'
+        % (sys.executable, write(lab, "server", SERVER))])
+    c.start()
+    c.machine("alpha").serve("clients", sys.executable, "-I", write(lab, "clients", CLIENTS), "2000")
+    wait_for(lambda: told(c["alpha"], "group-restarted", "ocf app is hung", "TCP port 2000"), 40, "the server is restarted", 1)
+
+
 def test_only_hung_servers_are_restarted(lab, cluster):
     names = ["tcp-deadlock", "tcp-stuck", "udp-stuck", "tcp-warmup", "tcp-occupied", "tcp-slow", "udp-slow", "udp-sender"]
     ports = {name: str(2000 + i) for i, name in enumerate(names)}

@@ -3,7 +3,9 @@
 #include "resource/engine/exec/program.h"
 
 #include "base/cleanup.h"
+#include "base/system/cgroup_tree.h"
 #include "base/text.h"
+#include "resource/engine/hang/diagnosis.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -460,6 +462,12 @@ static void on_delay_timer(void *user)
                 if (!p->ops->reload || !p->ops->reload(p))
                         run_health_check(p);
         }
+}
+
+void program_get_processes(const struct resource *r, struct program_processes *ret_processes)
+{
+        text_copy(ret_processes->control_group, sizeof(ret_processes->control_group),
+                  cgroup_tree_control_group(((const struct program_resource *)r)->cgroup));
 }
 
 int program_init(struct program_resource *p, const struct program_ops *how)

@@ -104,11 +104,12 @@ bool program_find_helper(const struct engine_setup *setup, const char *name,
                          char path[static PROGRAM_PATH_SIZE]);
 
 int program_init(struct program_resource *p, const struct program_ops *how);
-/* These four functions implement the corresponding operations of struct resource_ops. */
+/* These functions implement the corresponding operations of struct resource_ops. */
 void program_destroy(struct resource *r);
 void program_stop(struct resource *r);
 bool program_on_timeout(struct resource *r);
 void program_run_health_check_now(struct resource *r);
+void program_get_processes(const struct resource *r, struct program_processes *ret_processes);
 
 /* Enters `step` and starts `action`. Returns 0, or a negative errno if no action was started. */
 int program_run_action(struct program_resource *p, enum program_step step, enum program_action action);

@@ -19,11 +19,13 @@ static int list_programs(const struct resource_group *g, struct resource *ret_li
 }
 
 /* A program on a disk of the group might be a database, whose crash recovery takes longer than its stop. A raised
- * timeout says the same of any program. A warm one holds no exclusive data. */
+ * timeout says the same of any program. A warm one holds no exclusive data. A script or an agent has its own way to stop. */
 static bool needs_whole_stop_timeout(const struct resource_group *g, const struct resource *r)
 {
         bool is_on_disk = false;
 
+        if (r->config.kind == RESOURCE_SCRIPT || r->config.kind == RESOURCE_OCF)
+                return true;
         for (size_t i = 0; g->resource[i] != r; i++) {
                 const struct config_resource *c = &g->resource[i]->config;
                 is_on_disk |= c->kind == RESOURCE_FILESYSTEM || c->kind == RESOURCE_VOLUME ||

@@ -779,17 +779,17 @@ static void ocf_resource_report_problems(struct resource *r, const struct proble
                 ocf_probe_check_readiness(&as_ocf_resource(r)->probe, to);
 }
 
-#define OCF_RESOURCE_OPS(called)                                                                             \
+#define OCF_RESOURCE_OPS(called, processes)                                                                  \
         {                                                                                                    \
                 .name = (called), .size = sizeof(struct ocf_resource), .init = ocf_resource_init,            \
                 .destroy = ocf_resource_destroy, .start = ocf_resource_start, .stop = ocf_resource_stop,     \
                 .probe = ocf_resource_probe, .on_timeout = ocf_resource_on_timeout,                          \
                 .set_ready = ocf_resource_set_ready, .reconfigure = ocf_resource_reconfigure,                \
                 .check_now = program_run_health_check_now, .report_problems = ocf_resource_report_problems,  \
-                .can_reload = ocf_resource_can_reload,                                                       \
+                .can_reload = ocf_resource_can_reload, .get_processes = (processes),                         \
         }
 
-const struct resource_ops resource_ops_ocf = OCF_RESOURCE_OPS("ocf");
-const struct resource_ops resource_ops_filesystem = OCF_RESOURCE_OPS("filesystem");
-const struct resource_ops resource_ops_nfs = OCF_RESOURCE_OPS("nfs");
-const struct resource_ops resource_ops_gluster = OCF_RESOURCE_OPS("gluster");
+const struct resource_ops resource_ops_ocf = OCF_RESOURCE_OPS("ocf", program_get_processes);
+const struct resource_ops resource_ops_filesystem = OCF_RESOURCE_OPS("filesystem", NULL);
+const struct resource_ops resource_ops_nfs = OCF_RESOURCE_OPS("nfs", NULL);
+const struct resource_ops resource_ops_gluster = OCF_RESOURCE_OPS("gluster", NULL);

@@ -323,6 +323,7 @@ const struct resource_ops resource_ops_script = {
         .start = script_resource_start,
         .stop = script_resource_stop,
         .probe = script_resource_probe,
+        .get_processes = program_get_processes,
         .check_now = program_run_health_check_now,
         .on_timeout = script_resource_on_timeout,
         .report_problems = script_resource_report_problems,
