@@ -315,7 +315,8 @@ address.
 
 *source* = *yes*|*no*
 	With *yes*, the virtual IP is the source of outgoing connections through its interface, for hosts that admit only that address. List the
-	address before the services. The setting applies to all programs on the active node, and such connections end when the group moves. One
+	address before the services. The setting applies to all programs on the active node, because a service also calls out through cron
+	jobs, a mail relay or containers. Such connections end when the group moves. One
 	address of each IP version can be the source on an interface. Not allowed with *provider* or *bgp*. Default: no.
 
 	The node keeps its own address toward the nodes, an arbiter that is given by its address, the metadata service of a cloud, and every
@@ -443,6 +444,9 @@ cron, unless the unit is hung or fails again within twice its *start-timeout*.
 An active unit has failed when its last process exits, if the unit has Type=forking or was listening on a port. So has an init script or a
 unit with Type=oneshot whose processes had run for *start-timeout*. Earlier, they might be a part of the start, so an init script has failed
 only if its action _status_ fails. These rules require cgroup version 2.
+
+A daemon that an init script starts through *su* can leave the unit. haven therefore runs _status_ every 20s while the unit has no process,
+and takes a change from success to failure for a failure. After an incomplete start, haven runs the script's action _stop_.
 
 haven reports a unit that someone starts on another node as a second owner.
 With *exclusive = data*, it also stops the unit there, except in maintenance mode,

@@ -165,3 +165,19 @@ esac
     c.haven("stop", "web", "--wait")
     assert not c.machine("alpha").pids("tail")
     wait_for(lambda: "owner" not in c["alpha"].sh("loginctl list-users").stdout, 30, "the session has ended", 0.5)
+
+
+def test_daemon_that_an_init_script_starts_through_su_is_restarted_and_stopped(lab, servers):
+    command = "su -c '%s'; test ! -e /run/slow || sleep 20" % (DAEMON % 0)
+    c = start(servers, "service app { }", units=LOGIND, prepare=START_LOGIND + init_scripts(lab, command))
+    alpha = c["alpha"]
+    assert "session-" in alpha.sh("grep ^0: /proc/$(cat /run/app.pid)/cgroup").stdout
+    alpha.sh("systemctl restart app")
+    lasts(2)()
+    assert not told(alpha, "group-broken")
+    kill_and_await_restart(alpha, "tail", timeout=30)
+    c.haven("stop", "web", "--wait")
+    alpha.sh("touch /run/slow; haven start web >/dev/null 2>&1 &")
+    wait_for(lambda: alpha.machine.pids("tail"), 30, "the daemon runs")
+    c.haven("stop", "web", "--wait")
+    assert not alpha.machine.pids("tail")

@@ -419,6 +419,8 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
         struct resource *r = &s->r;
         bool stop_has_ended = s->last_command == SYSTEMD_STOP && s->command_answered && !state->job[0];
 
+        if (is_unit_down(state) && !s->processes.exist && unit_processes_undo_start(s))
+                return;
         if (s->stuck)
                 report_stuck_unit(s, RESOURCE_EV_STOPPED);
         else if (is_unit_down(state) && s->processes.exist)

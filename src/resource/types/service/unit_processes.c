@@ -25,18 +25,18 @@ static void cancel_waiter(struct unit_processes *p)
         p->waiter = NULL;
 }
 
-static void cancel_status_action(struct unit_processes *p)
+static void cancel_script_action(struct unit_processes *p)
 {
-        if (p->status_action)
-                action_kill(p->status_action);
-        action_free(p->status_action);
-        p->status_action = NULL;
+        if (p->script_action)
+                action_kill(p->script_action);
+        action_free(p->script_action);
+        p->script_action = NULL;
 }
 
 void unit_processes_cancel(struct unit_processes *p)
 {
         cancel_waiter(p);
-        cancel_status_action(p);
+        cancel_script_action(p);
         p->terminate_at = INSTANT_LONG_AGO;
 }
 
@@ -64,18 +64,24 @@ void unit_processes_update(struct service_resource *s, const struct systemd_unit
                         resource_cgroup_waiter_new(s->r.context->setup.loop, p->cgroup, on_cgroup_empty, s);
         if (p->exist && s->r.state != RESOURCE_STOPPED)
                 sentinel_add_program(&s->r, p->cgroup);
-        if (p->active_since != state->active_since)
+        if (p->active_since != state->active_since) {
                 p->seen_at = INSTANT_LONG_AGO;
+                p->has_passed_status = false;
+        }
         p->active_since = state->active_since;
         if (is_settled && p->exist && p->seen_at.us == 0)
                 p->seen_at = instant_now();
+        if (is_settled || strcmp(state->sub, "start") == 0)
+                p->has_incomplete_start = !is_settled && s->r.state != RESOURCE_STOPPED;
         /* While the unit is "running", systemd watches its main process, which might have left the cgroup. */
-        if (!is_settled || strcmp(state->sub, "exited") != 0 || p->exist || p->seen_at.us == 0) {
+        bool is_empty = is_settled && strcmp(state->sub, "exited") == 0 && !p->exist;
+        p->is_unseen = is_empty && p->seen_at.us == 0 && s->command.init_script[0];
+        if (!is_empty || p->seen_at.us == 0)
                 p->gone_at = INSTANT_LONG_AGO;
-                cancel_status_action(p);
-        } else if (p->gone_at.us == 0) {
+        else if (p->gone_at.us == 0)
                 p->gone_at = instant_now();
-        }
+        if (!is_empty && s->r.state != RESOURCE_STOPPING)
+                cancel_script_action(p);
 }
 
 static void conclude(struct service_resource *s, bool was_daemon)
@@ -92,22 +98,29 @@ static void conclude(struct service_resource *s, bool was_daemon)
 static void on_status(void *user, const struct action_result *result)
 {
         struct service_resource *s = user;
+        struct unit_processes *p = &s->processes;
 
-        s->processes.status_action = NULL;
-        conclude(s, !action_succeeded(result) && !strcasestr(result->output, "usage"));
+        p->script_action = NULL;
+        p->has_passed_status |= action_succeeded(result);
+        if (!p->is_unseen)
+                conclude(s, !action_succeeded(result) && !strcasestr(result->output, "usage"));
+        else if (p->has_passed_status && !action_succeeded(result) && !result->timed_out &&
+                 !proc_is_package_manager_running())
+                resource_report_phrase(&s->r, RESOURCE_EV_FAILED, "is down: '%s status' %s",
+                                       s->command.init_script, result->text);
 }
 
 /* Without the variables, Debian's and Red Hat's scripts pass the question on to systemd. */
-static void ask_init_script(struct service_resource *s)
+static void run_init_script(struct service_resource *s, char *action, span timeout, action_done_fn *on_done)
 {
-        const struct action_request request = {.argv = (char *[]){s->command.init_script, "status", NULL},
+        const struct action_request request = {.argv = (char *[]){s->command.init_script, action, NULL},
                                                .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C",
                                                                  "SYSTEMCTL_SKIP_REDIRECT=1",
                                                                  "_SYSTEMCTL_SKIP_REDIRECT=1", NULL},
                                                .cgroup = "",
-                                               .timeout = STATUS_TIMEOUT};
+                                               .timeout = timeout};
 
-        if (action_run(s->r.context->setup.loop, &request, on_status, s, &s->processes.status_action) != 0)
+        if (action_run(s->r.context->setup.loop, &request, on_done, s, &s->processes.script_action) != 0)
                 loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
 }
 
@@ -116,7 +129,11 @@ void unit_processes_check_daemon(struct service_resource *s)
         const struct unit_processes *p = &s->processes;
         const struct unit_command *c = &s->command;
 
-        if (s->r.state != RESOURCE_STARTED || p->gone_at.us == 0 || p->status_action)
+        if (s->r.state != RESOURCE_STARTED || p->script_action)
+                return;
+        if (p->is_unseen)
+                run_init_script(s, "status", STATUS_TIMEOUT, on_status);
+        if (p->gone_at.us == 0)
                 return;
         span missing = span_between(p->gone_at, instant_now()), timeout = s->r.config.start_timeout;
         /* A unit without a daemon can leave a job in the background, which belongs to its start. */
@@ -129,9 +146,28 @@ void unit_processes_check_daemon(struct service_resource *s)
         else if (s->r.sockets.has_listened)
                 conclude(s, true);
         else if (c->init_script[0] && !has_outlived_start)
-                ask_init_script(s);
+                run_init_script(s, "status", STATUS_TIMEOUT, on_status);
         else
                 conclude(s, c->is_forking || (c->is_oneshot && has_outlived_start));
+}
+
+static void on_start_undone(void *user, const struct action_result *result)
+{
+        struct service_resource *s = user;
+
+        (void)result; /* Many scripts fail if no daemon runs. */
+        s->processes.script_action = NULL;
+        s->processes.has_incomplete_start = false;
+        systemd_unit_query_state(s->unit);
+}
+
+bool unit_processes_undo_start(struct service_resource *s)
+{
+        if (!s->processes.has_incomplete_start || !s->command.init_script[0])
+                return false;
+        if (!s->processes.script_action)
+                run_init_script(s, "stop", span_us(s->r.config.stop_timeout.us / 2), on_start_undone);
+        return true;
 }
 
 /* With KillMode=process, a unit such as cron or containerd keeps its jobs through a restart. An init script has not

@@ -17,7 +17,11 @@ struct unit_processes {
         uint64_t active_since; /* Identifies the run of the unit to which the next two times belong. */
         instant seen_at;       /* When the active unit was first seen with processes, or 0. */
         instant gone_at;       /* When it was then first seen without them, or 0. */
-        struct action *status_action;
+        /* The active unit of an init script has had no process. `su` might have moved a daemon to a login session. */
+        bool is_unseen;
+        bool has_passed_status;    /* The script's action `status` has succeeded in this run of the unit. */
+        bool has_incomplete_start; /* systemd does not run the script's action `stop` after such a start. */
+        struct action *script_action;
         instant spared_at;    /* When a restart last spared the leftovers, or 0. */
         instant terminate_at; /* When the leftovers of this stop get SIGTERM; 0 before any were seen. */
 };
@@ -28,5 +32,7 @@ void unit_processes_update(struct service_resource *s, const struct systemd_unit
 void unit_processes_check_daemon(struct service_resource *s);
 /* Ends the processes that remain after systemd has stopped the unit, or spares them in a restart. Called after each query until they are gone. */
 void unit_processes_stop_leftovers(struct service_resource *s);
+/* Undoes an incomplete start of an init script. Returns false if the stopped unit needs no more of that. */
+bool unit_processes_undo_start(struct service_resource *s);
 /* Cancels all waits, at the beginning of an operation and before the resource is freed. */
 void unit_processes_cancel(struct unit_processes *p);
