@@ -271,7 +271,7 @@ static void add_packaged_path(struct file_set *set, const char *path)
         add_start(set, !strstr(own, "//") && inspect_stat(set->in, own, &st) ? own : path);
 }
 
-/* Adds the configuration that a program reads without being told to. */
+/* Adds the configuration that a program reads by default. */
 static void add_default_configuration(struct file_set *set)
 {
         json_auto_t *of_packages = inventory_list_configuration(set->program);
@@ -376,6 +376,8 @@ void inspect_files(struct inspection *in, struct program *p)
                 return;
         struct file_set set = {.in = in, .program = p, .digests = p->files, .only_scans = only_scans};
         collect_files(&set, p);
+        if (p->is_state_only)
+                return;
         if (is_owner && !only_scans)
                 json_object_set_new(inspect_group_member(in, p->group, "configuration"), p->object,
                                     json_pack("{s:s, s:O, s:b}", "key", inspect_digest(in, "", 0, key),

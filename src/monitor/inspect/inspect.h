@@ -24,6 +24,7 @@
  * A program is {object, unit} for a service, {object, cgroup, argv, environment, user} for a process, and
  * {object, data} for a database. It also has `test`, `optional`, and `after_mount` and `after_program` for what
  * starts before it, and `stop`, {began_us, ended_us} of its last stop on this node.
+ * A group's `agents` are its scripts and OCF agents, each as {object, cgroup}. Only their state is examined.
  * {object, files} stands for the unknown programs that read the paths of `same`.
  *
  * The reply, on descriptor 3, is {description, findings, answering, answers, traffic, peers, memory, cpu_us}. `peers` has
@@ -71,7 +72,8 @@ struct program {
         json_t *argv;             /* The command, with variables expanded. */
         json_t *environment;      /* {NAME: VALUE} */
         json_t *paths, *backends; /* {WORD: true} of what its configuration names, from inspect_files() */
-        char cgroup[1024];        /* The directory of its cgroup, or "". */
+        bool is_state_only; /* It is an agent or a unit outside the group, and is not compared between nodes. */
+        char cgroup[1024]; /* The directory of its cgroup, or "". */
 
         /* The inventory */
         json_t *memory;     /* The program's part of the inspection's memory. */

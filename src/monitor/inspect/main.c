@@ -157,69 +157,10 @@ static json_t *parse_peer_descriptions(struct inspection *in)
         return for_reply;
 }
 
-/* `memory` is that of the previous run, and can still have programs that were removed. */
-static void load_program(struct inspection *in, struct program *p, json_t *memory)
-{
-        program_load(p);
-        const char *key = PATH_FORMAT("%s %s", json_get_string(p->group, "name"), p->object);
-        p->memory = inspect_ensure_object(memory, key);
-        json_object_set(inspect_ensure_object(in->memory, "programs"), key, p->memory);
-        if (json_array_size(p->argv) > 0) { /* Otherwise it is a database, or a unit such as a timer. */
-                inventory_read_processes(p);
-                inventory_find_packages(in, p);
-                p->embedded_paths = inventory_list_embedded_paths(in, p);
-        }
-        inspect_files(in, p);
-}
-
-/* Returns the programs of all groups. Release them with free_inventory(). */
-static struct program *take_inventory(struct inspection *in, size_t *ret_count)
-{
-        const json_t *groups = json_object_get(in->request, "groups");
-        json_auto_t *memory = json_incref(inspect_ensure_object(in->memory, "programs"));
-        struct program *programs = NULL;
-        size_t count = 0;
-
-        json_object_del(in->memory, "programs");
-        inventory_read_places(in);
-        in->hosts = inspect_read_hosts(in);
-        for (size_t g = 0; g < json_array_size(groups); g++) {
-                const json_t *group = json_array_get(groups, g), *list = json_object_get(group, "programs");
-                programs = reallocarray(programs, count + json_array_size(list) + 1, sizeof(*programs));
-                if (!programs)
-                        abort();
-                for (size_t i = 0; i < json_array_size(list); i++) {
-                        programs[count] =
-                                (struct program){.group = group, .settings = json_array_get(list, i)};
-                        load_program(in, &programs[count++], memory);
-                }
-        }
-        *ret_count = count;
-        if (count == 0)
-                return programs;
-        json_t *writable = inventory_search(in, programs, count);
-        for (size_t i = 0; i < count; i++)
-                if (json_array_size(programs[i].argv) > 0)
-                        inventory_find_directories(in, &programs[i], writable);
-        inventory_find_units(in, programs, count);
-        inventory_report_state(in, programs, count);
-        return programs;
-}
-
-static void free_inventory(struct inspection *in, struct program *programs, size_t count)
-{
-        while (count > 0)
-                program_free(&programs[--count]);
-        free(programs);
-        json_decref(in->replicated);
-        json_decref(in->foreign);
-        json_decref(in->hosts);
-}
-
 static void inspect_programs(struct inspection *in)
 {
         size_t count;
-        struct program *programs = take_inventory(in, &count);
+        struct program *programs = inventory_take(in, &count);
 
         for (size_t i = 0; i < count; i++) {
                 const struct program *p = &programs[i];
@@ -238,7 +179,7 @@ static void inspect_programs(struct inspection *in)
         inspect_ports(in, programs, count);
         for (size_t i = 0; i < count; i++)
                 inspect_backends(in, &programs[i]);
-        free_inventory(in, programs, count);
+        inventory_free(in, programs, count);
 }
 
 /* Another node inspects itself again when this description changes. The number of findings is part of it, so
@@ -358,11 +299,11 @@ static int print_inventory(char *const *names)
                                 .memory = inspect_ensure_object(request, "memory"),
                                 .is_single_run = true};
         size_t count;
-        struct program *programs = take_inventory(&in, &count);
+        struct program *programs = inventory_take(&in, &count);
         for (size_t i = 0; i < count; i++)
                 json_array_append_new(json_object_get(reply, "programs"),
                                       describe_program(&in, &programs[i]));
-        free_inventory(&in, programs, count);
+        inventory_free(&in, programs, count);
         return json_dumpf(reply, stdout, JSON_INDENT(2)) == 0 && puts("") >= 0 && fflush(stdout) == 0
                        ? EXIT_SUCCESS
                        : EXIT_FAILURE;

@@ -105,6 +105,23 @@ def test_local_units_are_found_by_connections_and_by_configuration(server):
         "cache.service": "port 7001", "search.service": "port 7002", "signer.service": "/run/signer"}
 
 
+def test_state_of_a_used_unit_is_reported(server):
+    for name, port in {"store": 7001, "unused": 7002, "relay": 25}.items():
+        start_script(server, name, "echo x >$STATE_DIRECTORY/x\n" + SOCKET % ("", "s.bind(('', %d)); s.listen()" % port),
+                     "StateDirectory=" + name)
+    start_script(server, "app", "exec 5<>/dev/tcp/127.0.0.1/7001 6<>/dev/tcp/127.0.0.1/25", "User=app")
+    for units, subject in ("app", "store.service (used by service app)"), ("app store", "service store"):
+        finding, = json.loads(server.sh("%s --inventory %s" % (INSPECT, units)).stdout)["findings"]
+        assert finding["cause"].startswith(subject + " keeps data in /var/lib/store,")
+
+
+def test_state_of_an_agent_is_reported(servers):
+    c = servers(prepare=ACCOUNT + "ln -s /run /var/run; echo x >/var/lib/app/x; touch -d yesterday /var/lib/app/x", timing=CALM, groups=[
+        group("app", "ocf app { agent = heartbeat:anything  binfile = /usr/bin/sleep  cmdline_options = 1d  user = app }")])
+    c.start(timeout=120)
+    assert "before ocf app" in wait_problem(c, "state-not-replicated", object="path /var/lib/app")["remedy"]
+
+
 CONTENTS = """mkdir -p /var/tmp/p/{etc/shop,usr/local/{bin,share/shop}}; cd /var/tmp/p; cp /usr/bin/sleep usr/local/bin/shopd
 echo x | tee etc/shop/{main,other}.conf usr/local/share/shop/code
 """

@@ -157,6 +157,26 @@ static json_t *programs_to_json(const struct core *core, const struct config_gro
         return programs;
 }
 
+/* A promotable agent replicates its data itself. */
+static json_t *agents_to_json(const struct core *core, const struct config_group *g)
+{
+        const char *root = core->inherited.shared->cgroup_root;
+        json_t *agents = json_array();
+        char cgroup[CGROUP_PATH_SIZE];
+
+        for (const struct config_resource *r = g->resource; root[0] && r < g->resource + g->resource_count;
+             r++) {
+                if (r->stopped ||
+                    !(r->kind == RESOURCE_SCRIPT || (r->kind == RESOURCE_OCF && !r->ocf.promotable)))
+                        continue;
+                resource_cgroup_path(root, g->name, r->name, cgroup);
+                json_array_append_new(agents,
+                                      json_pack("{s:s++, s:s}", "object", config_resource_type_name(r->kind),
+                                                " ", r->name, "cgroup", cgroup));
+        }
+        return agents;
+}
+
 /* Returns the interface of the group's first required IPv6 address, "all" if it is not configured, or "". */
 static const char *find_ipv6_interface(const struct config_group *g)
 {
@@ -194,6 +214,7 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
                                     core_is_standby_for(core, group), "nodes", nodes, "apart", apart, "ipv6",
                                     find_ipv6_interface(g), "has_scripts", has_scripts(g), "programs",
                                     programs_to_json(core, g), "same", inspect_request_strings(g->same));
+        json_object_set_new(request, "agents", agents_to_json(core, g));
         core_clients_extend_request(core, group, core->inspector->history, request);
         return request;
 }

@@ -7,6 +7,10 @@
 
 #include "monitor/inspect/inspect.h"
 
+/* programs.c. Returns the programs of all groups, and reports their unreplicated state. */
+struct program *inventory_take(struct inspection *in, size_t *ret_count);
+void inventory_free(struct inspection *in, struct program *programs, size_t count);
+
 /* processes.c. Fills in `accounts`, `open_files`, `sockets` and `started_us`. */
 void inventory_read_processes(struct program *p);
 /* Returns whether the owner or the group of the file lets one of these accounts write it. */

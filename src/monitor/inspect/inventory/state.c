@@ -34,6 +34,9 @@ static json_t *recommend_resource(const struct inspection *in, const struct prog
         const char *group = json_get_string(p->group, "name");
         const json_t *volume = json_object_get(json_object_get(in->request, "volumes"), group);
 
+        if (json_object_get(p->settings, "used_by"))
+                return json_sprintf("add %s to the group, and replicate %s",
+                                    json_get_string(p->settings, "unit"), word);
         if (json_is_false(volume) || !can_be_in_volume(path))
                 return json_sprintf("add 'mirror %s { }' before %s", word, p->object);
         if (json_is_string(volume))
