@@ -4,6 +4,7 @@
 #include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "net/address/tcp_reset.h"
@@ -173,7 +174,7 @@ static enum goal_state evaluate_group_moved(struct goal *goal, const struct view
 static bool explain_waiting_switchover(const struct view *v, const struct view_group *g, char *text)
 {
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
-                if (strcmp(p->code, "data-switchover-waiting") == 0 && strcmp(p->group, g->name) == 0) {
+                if (problem_is(p, &problem_data_switchover_waiting) && strcmp(p->group, g->name) == 0) {
                         text_format(text, GOAL_TEXT_SIZE, "%s cannot move to %s yet: %s; see 'haven health'",
                                     g->name, p->node, p->cause);
                         return true;
@@ -295,7 +296,8 @@ struct goal_waiter {
         struct control_connection connection;
         struct view *view;
         enum goal_state state;
-        instant since; /* when `state` last changed */
+        instant since;                   /* when `state` last changed */
+        uint32_t shown_wait[GROUPS_MAX]; /* a hash of the reason that was last printed for each group */
 };
 
 static void set_goal_state(struct goal_waiter *w, enum goal_state state)
@@ -303,6 +305,19 @@ static void set_goal_state(struct goal_waiter *w, enum goal_state state)
         if (state != w->state)
                 w->since = instant_now();
         w->state = state;
+}
+
+static void print_new_waits(struct goal_waiter *w)
+{
+        char text[VIEW_WAIT_TEXT_SIZE];
+
+        for (int i = 0; i < w->view->group_count; i++) {
+                const struct view_group *g = &w->view->group[i];
+
+                if (g->wait.reason[0] && text_hash(g->wait.reason) != w->shown_wait[i])
+                        fprintf(stderr, "%s: %s\n", g->name, view_format_wait(&g->wait, text));
+                w->shown_wait[i] = text_hash(g->wait.reason);
+        }
 }
 
 static void handle_status_line(struct goal_waiter *w, const json_t *line)
@@ -313,6 +328,8 @@ static void handle_status_line(struct goal_waiter *w, const json_t *line)
                 set_goal_state(w, goal_evaluate(w->goal, w->view));
                 if (w->goal->on_progress)
                         w->goal->on_progress(w->goal, w->view, w->state);
+                if (w->state == GOAL_PENDING)
+                        print_new_waits(w);
                 return;
         }
         text_copy(w->goal->text, GOAL_TEXT_SIZE,
