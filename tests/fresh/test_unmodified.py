@@ -3,6 +3,7 @@ import os
 import subprocess
 
 from lab import wait_for
+from virtual import UserModeMachine
 
 MACHINES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "machines")
 BOOT_ID = "cat /proc/sys/kernel/random/boot_id"
@@ -64,3 +65,14 @@ def test_the_command_for_manual_tests():
     finally:
         machines("down")
     assert "is not up" in machines("list", check=False).stderr
+
+
+def test_a_user_mode_machine_has_modules_and_loses_its_cache(debian):
+    machine = debian.add("alpha", 1, kind=UserModeMachine)
+    machine.sh("modprobe -a drbd loop overlay veth bridge iptable_nat; echo a >before-reboot")
+    machine.reboot()
+    debian.publish_updates("psmisc")
+    machine.sh("apt-get update; apt-cache policy psmisc | grep update1; sync; echo b >before-cut")
+    machine.cut_power()
+    machine.switch_on()
+    assert machine.sh("cat before-*; systemctl --failed --no-legend").stdout == "a\n"
