@@ -47,3 +47,27 @@ def test_a_package_may_stop_its_service_and_start_it_later(debian):
 
     alpha.sh("dpkg -r app")
     wait_for(lambda: "group-broken" in kinds(), 60, "a service that no package starts again has failed", 0.5)
+
+
+def test_servers_with_mirrored_directories_are_upgraded_on_the_standby(debian):
+    """These packages write to their directories when they are configured."""
+    servers = {"redis-server": "redis", "bind9": "bind", "isc-dhcp-server": "dhcp", "mosquitto": "mosquitto", "postfix": "postfix"}
+    alpha, beta = (debian.add(name, number, list(servers)) for name, number in (("alpha", 1), ("beta", 2)))
+    text = ("cluster shop { }\nnode alpha { address = 192.168.0.1 }\nnode beta { address = 192.168.0.2 }\narbiter none { }\n"
+            "group app { nodes = {alpha, beta}  failback = manual\n%s service redis-server { } }\n"
+            % "".join("mirror /var/lib/%s { }\n" % name for name in servers.values()))
+    key = alpha.sh("haven keygen >/dev/null; base64 /etc/haven/key").stdout
+    beta.sh("umask 077; base64 -d >/etc/haven/key", input=key)
+    for machine in alpha, beta:
+        machine.sh("systemctl disable --now redis-server named isc-dhcp-server mosquitto postfix")
+        machine.write("/etc/haven/haven.conf", text)
+    beta.sh("cd /var/lib; find %s -mindepth 1 -delete" % " ".join(servers.values()))
+    for machine in alpha, beta:
+        machine.sh("haven init; systemctl start havend")
+    wait_for(lambda: alpha.sh("redis-cli set job 1 && haven mirror wait", check=False).returncode == 0, 120,
+             lambda: alpha.sh("haven status").stdout, 2)
+    debian.publish_updates(*servers)
+    assert "Setting up redis-server" in beta.sh("test ! -w /var/lib/redis; apt-get update; apt-get upgrade -y", timeout=600).stdout
+    assert not beta.sh("dpkg --audit").stdout
+    alpha.sh("haven move app beta")
+    assert beta.sh("redis-cli get job").stdout == "1\n"
