@@ -234,7 +234,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
 	*freeze_text* gives the reason. *freeze_configured* is true if the group's own settings and resource types allow freezing.
 
 *restart_least_us*, *restart_cause*
-	The lower limit of the failure timeout that a slowly restarting group imposes (_timeouts.md_) and its cause, or 0 and empty.
+	The lower limit of the failure timeout that a slowly restarting group imposes (_disturbances.md_) and its cause, or 0 and empty.
 
 *power*
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.

@@ -89,7 +89,7 @@ havend is stopped on all nodes.
 *profile* = *default*|*fast*|*wan*|*auto*
 	Selects the heartbeat interval and the failure timeout: 100ms and 500ms with *default*, 20ms and 100ms with *fast*, and 500ms and 5s
 	with *wan*. *heartbeat* and *dead* override the profile. With *auto*, the cluster starts from those settings and tunes both values;
-	_timeouts.md_ describes how.
+	_disturbances.md_ describes how.
 
 	A cluster that is created without *profile*, *heartbeat*, *dead* and *warn* uses *auto* implicitly. Implicit tuning is suspended, with
 	100ms and 500ms, while any node's file has one of these settings or a node runs a release in which *auto* is not the default. An
