@@ -11,7 +11,7 @@ import sys
 import time
 
 DIRECTORY = "/run/lock/haven-tests"
-PLACES = max(3, 2 * os.cpu_count())
+PLACES = 3 * os.cpu_count()
 POLL_SECONDS = 0.1
 QUEUE = "queue"  # Only the holder of this lock takes places, so labs cannot keep overtaking a benchmark.
 
