@@ -1,7 +1,17 @@
 /* Decides which groups and resources can be frozen (freeze.h). */
 #include "config/resource/freeze.h"
 
+#include "base/parse.h"
 #include "base/text.h"
+
+/* A timer or a path unit has no process, and starts again at once. */
+enum freeze_method config_freeze_method(const struct config_resource *r)
+{
+        bool is_trigger = r->kind == RESOURCE_SERVICE && (text_ends_with(r->service.unit, ".timer") ||
+                                                          text_ends_with(r->service.unit, ".path"));
+
+        return is_trigger ? FREEZE_BY_STOP : resource_type_of(r)->freeze;
+}
 
 /* Returns why the group as a whole cannot be frozen, or NULL. The caller checks the types of the individual
  * resources. */
@@ -11,7 +21,7 @@ static const char *find_group_freeze_blocker(const struct config_group *g)
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 has_address |= g->resource[i].kind == RESOURCE_ADDRESS;
-                has_server |= resource_type_of(&g->resource[i])->freeze == FREEZE_BY_CGROUP;
+                has_server |= config_freeze_method(&g->resource[i]) == FREEZE_BY_CGROUP;
         }
         if (g->freeze_timeout.us == 0)
                 return "it has freeze-timeout = 0s";
@@ -29,7 +39,7 @@ static const char *find_group_freeze_blocker(const struct config_group *g)
 bool config_find_freeze_blocker(const struct config_group *g, char *text, size_t size)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (resource_type_of(&g->resource[i])->freeze == FREEZE_IMPOSSIBLE) {
+                if (config_freeze_method(&g->resource[i]) == FREEZE_IMPOSSIBLE) {
                         text_format(text, size, "its resource %s is of type %s", g->resource[i].name,
                                     config_resource_type_name(g->resource[i].kind));
                         return true;

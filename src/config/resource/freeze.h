@@ -9,6 +9,7 @@
 #define FREEZE_WEAK_ARBITER_TEXT                                                                             \
         "it has a database, and an arbiter of type ping or none cannot rule out split brain"
 
+enum freeze_method config_freeze_method(const struct config_resource *r);
 /* Returns whether the group is frozen when its node loses the lease. */
 bool config_group_can_freeze(const struct config_group *g);
 /* Returns whether the group's own settings or resources rule out freezing, and describes the cause in

@@ -53,7 +53,7 @@ class Site:
                  others=(), **more):
         command = "/usr/bin/python3 " + program(lab, "server.py", SERVER)
         if unit:
-            more["units"] = {"app": "[Service]\nExecStartPre=/usr/bin/sleep %d\nExecStart=%s\n" % (startup, command)}
+            more.setdefault("units", {})["app"] = "[Service]\nExecStartPre=/usr/bin/sleep %d\nExecStart=%s\n" % (startup, command)
         section = "service app {" if unit else 'process app { command = "%s"  ready-after = %ds' % (command, startup)
         first += "\n%s  %s }" % (section, process)
         names = ["alpha", "beta", "gamma"][:nodes]
@@ -141,6 +141,19 @@ def test_a_failed_switch_restarts_nothing(lab, cluster, fault):
     assert group["state"] != "started" and group["resources"][0]["state"] == "frozen", group
     lab.heal()
     s.expect_resumed()
+
+
+def test_timers_are_stopped_while_their_group_is_frozen(lab, servers):
+    timers = dict.fromkeys(("one.timer", "two.timer"), "[Timer]\nOnActiveSec=1d\nUnit=job.service\n")
+    s = Site(lab, servers, unit=True, units={**timers, "job": "[Service]\nExecStart=/bin/true\n"},
+             first="service one.timer { }  service two.timer { optional = yes }").start().connect()
+    lab.cut(s.machine, "front")
+    s.wait_frozen()
+    wait_for(lambda: {active(s.alpha, name) for name in timers} == {"inactive"}, 30, "the timers have stopped")
+    s.wait_successor()
+    lab.heal()
+    s.expect_resumed()
+    wait_for(lambda: {active(s.alpha, name) for name in timers} == {"active"}, 30, "the timers run again")
 
 
 def test_a_unit_is_resumed_or_stopped(lab, servers):

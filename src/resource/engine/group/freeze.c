@@ -46,7 +46,7 @@ void group_thaw(struct resource_group *g)
 
 static bool can_freeze(const struct resource *r)
 {
-        enum freeze_method method = resource_type_of(&r->config)->freeze;
+        enum freeze_method method = config_freeze_method(&r->config);
 
         if (config_resource_is_independent(&r->config) && r->state == RESOURCE_STOPPED && !r->stray)
                 return true;
@@ -75,8 +75,7 @@ void engine_freeze_group(struct engine *e, int group)
 
 bool group_stops_after_release(const struct resource_group *g, const struct resource *r)
 {
-        return r->config.warm ||
-               (g->release_early && resource_type_of(&r->config)->freeze == FREEZE_BY_CGROUP);
+        return r->config.warm || (g->release_early && config_freeze_method(&r->config) == FREEZE_BY_CGROUP);
 }
 
 void resource_report_freeze_result(struct resource *r, const char *error)
@@ -100,7 +99,8 @@ bool group_step_freezing(struct resource_group *g)
 
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (!r->ops->freeze || r->state == RESOURCE_STOPPED || r->freeze_state == RESOURCE_FROZEN)
+                if (config_freeze_method(&r->config) != FREEZE_BY_CGROUP || r->state == RESOURCE_STOPPED ||
+                    r->freeze_state == RESOURCE_FROZEN)
                         continue;
                 done = false;
                 if (r->freeze_state == RESOURCE_FREEZING)
@@ -111,8 +111,7 @@ bool group_step_freezing(struct resource_group *g)
         }
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (resource_type_of(&r->config)->freeze == FREEZE_BY_STOP &&
-                    group_resource_needs_stop(r, false))
+                if (config_freeze_method(&r->config) == FREEZE_BY_STOP && group_resource_needs_stop(r, false))
                         return group_stop_resource(g, r);
         }
         if (done) {

@@ -18,6 +18,7 @@
 #include "base/problem/types.h"
 #include "base/system/proc.h"
 #include "base/text.h"
+#include "config/resource/freeze.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/hang/diagnosis.h"
 #include "resource/engine/prerequisites.h"
@@ -271,6 +272,8 @@ static const char *service_resource_freeze_blocker(const struct resource *r)
 {
         const struct service_resource *s = (const struct service_resource *)r;
 
+        if (config_freeze_method(&r->config) == FREEZE_BY_STOP)
+                return NULL;
         if (s->freeze_blocker)
                 return s->freeze_blocker;
         if (s->command.freeze_blocker)

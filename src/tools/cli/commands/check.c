@@ -325,7 +325,7 @@ static bool any_group_may_restart_slowly(const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; !g->everywhere && i < g->resource_count; i++)
-                        if (resource_type_of(&g->resource[i])->freeze != FREEZE_BY_STOP &&
+                        if (config_freeze_method(&g->resource[i]) != FREEZE_BY_STOP &&
                             !config_group_can_freeze(g))
                                 return true;
         return false;
