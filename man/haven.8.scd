@@ -161,8 +161,9 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	if the target has a problem that would make the start fail, if it lacks a file of the setting *same*, or if the checks that run there
 	have not passed within 5 s.
 
-	The command waits until the group has started on the target and its checks have passed. After the first failure there, the group
-	returns and the command fails. With *--no-wait*, it returns as soon as the cluster has recorded the request.
+	The command waits until the group has started on the target and its checks have passed. If a resource fails there, or a check has not
+	passed within *start-timeout*, the group returns and the command fails.
+	With *--no-wait*, it returns as soon as the cluster has recorded the request.
 
 	*--accept-loss* continues a database with the data on _NODE_ when its latest writes are only on unreachable nodes. It is refused if an
 	available server has all writes. For promotable resources, see *haven-agents*(5).

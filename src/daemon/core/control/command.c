@@ -560,9 +560,10 @@ static const char *format_command_response(const struct core *core, const struct
         if (error != COMMAND_OK || request->type != REQUEST_CLEAR)
                 return cluster_command_error_text(error);
         int group = config_find_group(core->config, request->group);
-        bool everywhere = group >= 0 && core->config->group[group].everywhere;
+        bool stays = group >= 0 && (core->config->group[group].everywhere ||
+                                    core->config->group[group].policy.failback == FAILBACK_MANUAL);
         snprintf(text, size, "done: the failure records are cleared, so %s can run on all its nodes again%s",
-                 request->group, everywhere ? "" : " and moves to its preferred node");
+                 request->group, stays ? "" : " and moves to its preferred node");
         return text;
 }
 

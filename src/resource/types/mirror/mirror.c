@@ -46,7 +46,8 @@ static bool mirror_is_receiver_connected(const struct mirror_status *s, const ch
 static void raise_helper_problems(const struct mirror_resource *m, const struct problem_sink *to)
 {
         const struct mirror_status *s = &m->status;
-        const char *path = m->r.config.name;
+        /* A longer path does not fit into the remedy twice. The problem's object has the path too. */
+        const char *shown = strlen(m->r.config.name) <= 32 ? m->r.config.name : "DIRECTORY";
 
         for (size_t i = 0; i < s->problem_count; i++) {
                 const struct problem_type *type = problem_type_of(s->problem[i].code);
@@ -58,7 +59,7 @@ static void raise_helper_problems(const struct mirror_resource *m, const struct 
                         problem_set_remedy(
                                 p,
                                 "list them with 'haven mirror quarantined'; bring them back with 'haven mirror restore --quarantined %s' (restarts the services; --force replaces later writes), or run 'haven mirror discard %s'",
-                                path, path);
+                                shown, shown);
                 if (type == &problem_mirror_path_skipped && s->database.text[0])
                         problem_set_remedy(p, MIRROR_DATABASE_REMEDY);
         }
