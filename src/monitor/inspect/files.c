@@ -289,6 +289,42 @@ static void add_default_configuration(struct file_set *set)
         }
 }
 
+/* A package can assemble its document root in /var from links to its code. */
+static void add_linked_document_roots(const struct file_set *set)
+{
+        json_auto_t *named = json_copy(set->program->paths);
+        char target[PATH_MAX];
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(named, path, unused)
+        {
+                if (inventory_is_local(set->in, path) &&
+                    realpath(PATH_FORMAT("%s/index.php", path), target) && path_is_within(target, "/usr")) {
+                        *strrchr(target, '/') = '\0';
+                        program_add_path(set->program, target);
+                }
+        }
+}
+
+/* Most paths in a script are those that it creates, so a script is not scanned like a configuration file. */
+static void add_scripts(struct file_set *set)
+{
+        json_auto_t *scripts = inventory_list_scripts(set->in, set->program);
+        char digest[DIGEST_TEXT_SIZE];
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(scripts, path, unused)
+        {
+                auto_free char *text = NULL;
+                if (file_read_all(path, FILE_SIZE_MAX, &text) >= 0)
+                        json_object_set_new(
+                                set->digests, path,
+                                json_string(inspect_digest(set->in, text, remove_comments(text), digest)));
+        }
+}
+
 static void add_hosted_configuration(struct file_set *set)
 {
         json_auto_t *paths = inventory_list_hosted_configuration(set->in, set->program);
@@ -320,8 +356,11 @@ static void collect_files(struct file_set *set, struct program *p)
                 if (fnmatch("/@(etc|run)/*", string_at(drop_ins, i), FNM_EXTMATCH) == 0)
                         add_pattern(set, string_at(drop_ins, i), true);
         add_paths(set, json_object_get(p->unit, "EnvironmentFiles"));
-        if (!set->only_scans)
+        if (!set->only_scans) {
+                add_linked_document_roots(set);
                 add_hosted_configuration(set);
+                add_scripts(set);
+        }
         program_add_path(p, "/tmp");
         if (set->is_partial)
                 inspect_report_skipped(set->in, p->object, "only %d files of %s, in %d levels, are compared",

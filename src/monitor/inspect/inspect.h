@@ -168,6 +168,8 @@ void inspect_paths(struct inspection *in, const struct program *p); /* Requires 
 void inspect_modules(struct inspection *in, const struct program *p);
 void inspect_packages(struct inspection *in, const struct program *p); /* Requires inspect_paths(). */
 void inspect_access(struct inspection *in, const struct program *p);   /* Requires inspect_paths(). */
+/* Adds {PATH: package} for what an administrator or another package has put into the package's plugin directories. */
+void inspect_add_plugins(const struct inspection *in, const char *package, json_t *plugins);
 void inspect_needed_units(struct inspection *in, const struct program *p, const struct program *programs,
                           size_t count);
 void inspect_hosts(struct inspection *in, const struct program *p);

@@ -253,7 +253,8 @@ static json_t *describe_program(const struct inspection *in, const struct progra
 
         json_object_foreach(p->files, path, unused)
         {
-                json_array_append_new(files, json_string(path));
+                if (path_is_within(path, "/etc") || path_is_within(path, "/run"))
+                        json_array_append_new(files, json_string(path));
         }
         return json_pack("{s:s, s:s, s:b, s:O, s:o, s:o, s:O, s:O}", "group",
                          json_get_string(p->group, "name"), "object", p->object, "is_running",

@@ -112,7 +112,8 @@ static void compare_access(struct inspection *in, const struct program *p, const
         json_t *wanted;
 
         /* haven-core itself reports the user that a unit or a process names. */
-        if (!account && !json_has_string(p->unit, "User", user) && !json_get_string(p->settings, "user")[0])
+        if (!account && !json_object_get(p->settings, "files") && !json_has_string(p->unit, "User", user) &&
+            !json_get_string(p->settings, "user")[0])
                 inspect_report(in, "service-account-missing", p, PATH_FORMAT("user %s", user),
                                "%s runs as %s on %s, but that user does not exist on %s", p->object, user,
                                json_get_string(p->group, "owner"), in->self);
@@ -129,6 +130,14 @@ static void compare_access(struct inspection *in, const struct program *p, const
         }
 }
 
+/* The account is described again, because it can come from another program, whose unit grants further groups. */
+static json_t *test_own_access(const struct program *p, const char *user, json_t *paths)
+{
+        json_auto_t *account = inventory_describe_account(p, user);
+
+        return account ? test_access(account, paths) : NULL;
+}
+
 void inspect_access(struct inspection *in, const struct program *p)
 {
         bool is_owner = json_has_string(p->group, "owner", in->self);
@@ -139,6 +148,8 @@ void inspect_access(struct inspection *in, const struct program *p)
         add_existing_paths(in, paths, inspect_program_view(in, p, "paths"));
         add_existing_paths(in, paths,
                            json_object_get(inspect_program_view(in, p, "configuration"), "digests"));
+        if (json_object_get(p->settings, "files"))
+                add_existing_paths(in, paths, p->files);
         json_object_foreach(users, user, value)
         {
                 if (!is_owner)
@@ -146,7 +157,7 @@ void inspect_access(struct inspection *in, const struct program *p)
                 else if (json_get_integer(value, "uid") != 0)
                         json_object_set_new(inspect_ensure_object(
                                                     inspect_group_member(in, p->group, "access"), p->object),
-                                            user, test_access(value, paths));
+                                            user, test_own_access(p, user, paths));
         }
 }
 

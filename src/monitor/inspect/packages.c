@@ -15,8 +15,7 @@
 #define PLUGIN_DIRECTORIES "addons extensions modules plugin plugins skins themes"
 #define PLUGINS_MAX        200
 
-/* Adds what an administrator or another package has put into the package's plugin directories. */
-static void add_plugins(const struct inspection *in, const char *package, json_t *plugins)
+void inspect_add_plugins(const struct inspection *in, const char *package, json_t *plugins)
 {
         json_auto_t *directories = json_object();
         const char *directory;
@@ -53,7 +52,7 @@ static void describe_packages(struct inspection *in, const struct program *p)
                         json_object_set_new(versions, name,
                                             json_pack("{s:s, s:I}", "version", packages_get_version(name),
                                                       "time", (json_int_t)packages_get_install_time(name)));
-                        add_plugins(in, name, plugins);
+                        inspect_add_plugins(in, name, plugins);
                 }
                 json_object_set_new(packages, name, json_boolean(json_array_size(damage) == 0));
                 if (json_array_size(damage) > 0 && json_array_size(damage) < PACKAGES_DAMAGE_MAX)

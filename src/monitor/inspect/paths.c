@@ -5,6 +5,7 @@
 
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 
@@ -138,6 +139,26 @@ static void add_entries(struct path_set *set, const char *directory)
         globfree(&found);
 }
 
+/* A TLS library reads the certificates that an administrator has added, although no configuration names them. */
+static void add_local_authorities(struct path_set *set)
+{
+        glob_t found;
+
+        if (glob("{/usr/local/share/ca-certificates/{,*/}*.crt,/etc/pki/ca-trust/source/anchors/*}",
+                 GLOB_BRACE, NULL, &found) != 0)
+                return;
+        for (char **path = found.gl_pathv; *path; path++) {
+                const char *name = basename(*path);
+                if (!text_is_sanitized(*path))
+                        continue;
+                add_named_path(set, *path);
+                if (text_ends_with(name, ".crt")) /* update-ca-certificates creates this link. */
+                        add_named_path(set, PATH_FORMAT("/etc/ssl/certs/%.*s.pem",
+                                                        (int)(strrchr(name, '.') - name), name));
+        }
+        globfree(&found);
+}
+
 static json_t *describe_paths(const struct inspection *in, const struct program *p)
 {
         struct path_set set = {in, p, json_object()};
@@ -153,6 +174,8 @@ static json_t *describe_paths(const struct inspection *in, const struct program 
                 if (json_object_get(set.paths, path))
                         add_entries(&set, path);
         }
+        if (json_array_size(p->argv) > 0)
+                add_local_authorities(&set);
         /* The program creates what is below these directories. */
         json_object_foreach(p->directories, path, unused)
         {
@@ -233,9 +256,10 @@ static bool compare_path(struct inspection *in, const struct program *p, const c
         json_auto_t *own = inspect_describe_path(path, &st);
         const char *condition = json_get_string(own, "condition");
         bool is_unusable = condition[0] && !json_has_string(other, "condition", condition);
-        /* Modes are compared only if the program has no account whose access needs.c tests. */
-        bool is_closed =
-                json_object_size(inspect_program_view(in, p, "access")) == 0 && has_less_access(own, other);
+        /* Modes are compared only if the program has no account of its own whose access needs.c tests. */
+        bool is_closed = (json_object_size(inspect_program_view(in, p, "access")) == 0 ||
+                          json_object_get(p->settings, "files")) &&
+                         has_less_access(own, other);
         if (is_unusable)
                 inspect_report(in, "service-file-differs", p, object, "this %s of %s is %s, unlike on %s",
                                S_ISDIR(st.st_mode) ? "directory" : "file", p->object, condition, owner);

@@ -245,6 +245,28 @@ def test_access_plugins_hosts_and_local_units_are_compared(servers):
     assert len(c["alpha"].status()["problems"]) == 9
 
 
+LOCAL = r"""useradd -M app; groupadd secrets; usermod -aG secrets app; install -D -g secrets -m 640 /etc/users /etc/secrets/key
+mkdir -p /var/www/cart /usr/local/share/{app/plugins,ca-certificates} /etc/ssl/certs; cd /usr/local/share
+echo $PWD/app/plugins >>/var/lib/dpkg/info/app.list; ln -s /var/www/cart app/plugins; install /etc/users ../bin/notice
+echo "<?php exec('/usr/local/bin/notice');" | tee /var/www/cart/{cart,commented,compiled}.php; chown daemon /var/www/cart/compiled.php
+echo x >ca-certificates/own.crt; ln -s $PWD/ca-certificates/own.crt /etc/ssl/certs/own.pem"""
+
+
+def test_local_scripts_authorities_and_access_to_same_are_compared(servers):
+    c = servers(units={"app@": SLEEPER + "User=app\n", "cron": SLEEPER}, prepare=APPLICATION + LOCAL, timing=CALM,
+                groups=[group("app", "same = {/etc/secrets}", "service app@one { }")])
+    c.start(timeout=120)
+    wait_healthy(c)
+    c["beta"].sh("cd /var/www/cart; echo '// reviewed' >>commented.php; echo x >>compiled.php")
+    check_reported(c, [
+        ("gpasswd -d app secrets", "service-file-differs", "file /etc/secrets/key", "can read"),
+        ("sed -i s/exec/run/ /var/www/cart/cart.php", "service-file-differs", "file /var/www/cart/cart.php", "differs"),
+        ("chmod -x /usr/local/bin/notice", "service-file-differs", "file /usr/local/bin/notice", "can execute"),
+        ("rm /etc/ssl/certs/own.pem", "service-file-differs", "file /etc/ssl/certs/own.pem", "does not exist"),
+    ])
+    assert len(c["alpha"].status()["problems"]) == 4
+
+
 def test_a_wrong_clock_is_reported(cluster):
     c = cluster(timing=CALM)
     clock = c.machine("beta").directory + "/wallclock"

@@ -22,6 +22,8 @@ json_t *inventory_describe_account(const struct program *p, const char *name);
 
 /* software.c. Fills in `packages` and `package_paths`. */
 void inventory_find_packages(const struct inspection *in, struct program *p);
+/* Returns {NAME: true} of the packages that have the path. The result belongs to the program. */
+json_t *inventory_find_owners(const struct program *p, const char *path);
 /* Returns whether any package has shipped this file in /etc, /srv or /var. */
 bool inventory_is_packaged(const struct program *p, const char *path, const struct stat *st);
 /* Returns whether the path is in /etc, and can belong to one program. */
@@ -30,12 +32,19 @@ bool inventory_is_own_configuration(const char *path);
 json_t *inventory_list_configuration(const struct program *p);
 /* Does the same for the packages whose code the program runs, as a web server runs PHP and a wiki. Requires `paths`. */
 json_t *inventory_list_hosted_configuration(const struct inspection *in, const struct program *p);
+/* Returns {NAME: true} of those packages, which belongs to the program. */
+json_t *inventory_find_hosted_packages(const struct inspection *in, const struct program *p);
+/* `text` can contain NULs, and is followed by one. */
+void inventory_add_embedded_paths(json_t *found, const char *text, size_t size);
 /* Returns {PATH: true} of the absolute paths in the command, the environment, and the scripts and small executables. */
 json_t *inventory_list_embedded_paths(const struct inspection *in, const struct program *p);
 /* Returns the result of packages_find_needed() with the program's own packages. */
 json_t *inventory_list_needed_packages(const struct program *p, const json_t *files);
 /* Returns the member `packages` of the result. */
 json_t *inventory_describe_packages(const struct inspection *in, const struct program *p);
+
+/* scripts.c. Returns {PATH: true} of the program's scripts that no package has, and adds the programs that they call to `paths`. */
+json_t *inventory_list_scripts(const struct inspection *in, struct program *p);
 
 /* places.c. Fills in `replicated` and `foreign` of the inspection. */
 void inventory_read_places(struct inspection *in);

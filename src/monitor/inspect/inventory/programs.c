@@ -38,6 +38,11 @@ static void add_program(struct program_list *list, const json_t *group, const js
                 inventory_find_packages(list->in, p);
                 p->embedded_paths = inventory_list_embedded_paths(list->in, p);
         }
+        /* Any program of the group might read the paths of `same`, which come last. */
+        for (const struct program *other = list->item; json_object_get(settings, "files") && other < p;
+             other++)
+                if (other->group == group)
+                        json_object_update(p->accounts, other->accounts);
         inspect_files(list->in, p);
 }
 

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 #define CODE_SIZE_MAX   (4 << 20)
-#define ANSWERS_MAX     100
+#define ANSWERS_MAX     400
 #define EMBEDDED_MAX    200
 #define PATH_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-"
 /* These paths describe the machine, or a package puts files there for other programs than its own. */
@@ -68,10 +68,20 @@ void inventory_find_packages(const struct inspection *in, struct program *p)
         }
 }
 
+json_t *inventory_find_owners(const struct program *p, const char *path)
+{
+        json_t *answers = inspect_ensure_object(p->memory, "shipped");
+        json_auto_t *files = json_pack("{s:b}", path, true);
+
+        if (json_object_size(answers) > ANSWERS_MAX)
+                json_object_clear(answers);
+        return find_owners(inspect_ensure_object(answers, path), files, false);
+}
+
 bool inventory_is_packaged(const struct program *p, const char *path, const struct stat *st)
 {
         static json_t *shipped; /* the paths of the packages that were found before */
-        json_t *answers = inspect_ensure_object(p->memory, "shipped"), *unused;
+        json_t *unused;
         const char *name;
 
         if (json_object_get(p->package_paths, path))
@@ -82,10 +92,7 @@ bool inventory_is_packaged(const struct program *p, const char *path, const stru
                 shipped = json_object();
         if (json_object_get(shipped, path) || !text_is_sanitized(path))
                 return json_object_get(shipped, path);
-        if (json_object_size(answers) > ANSWERS_MAX)
-                json_object_clear(answers);
-        json_auto_t *files = json_pack("{s:b}", path, true);
-        json_t *packages = find_owners(inspect_ensure_object(answers, path), files, false);
+        json_t *packages = inventory_find_owners(p, path);
         json_object_foreach(packages, name, unused)
         {
                 packages_add_paths(name, shipped);
@@ -174,11 +181,16 @@ static void add_innermost_configuration(const struct inspection *in, json_t *fou
         add_own_configuration(found, innermost);
 }
 
-json_t *inventory_list_hosted_configuration(const struct inspection *in, const struct program *p)
+json_t *inventory_find_hosted_packages(const struct inspection *in, const struct program *p)
 {
         json_auto_t *files = list_hosted_code(in, p);
-        json_t *packages = find_owners(inspect_ensure_object(p->memory, "hosted"), files, false),
-               *found = json_object(), *unused;
+
+        return find_owners(inspect_ensure_object(p->memory, "hosted"), files, false);
+}
+
+json_t *inventory_list_hosted_configuration(const struct inspection *in, const struct program *p)
+{
+        json_t *packages = inventory_find_hosted_packages(in, p), *found = json_object(), *unused;
         const char *name;
 
         json_object_foreach(packages, name, unused)
@@ -189,8 +201,7 @@ json_t *inventory_list_hosted_configuration(const struct inspection *in, const s
         return found;
 }
 
-/* `text` can contain NULs, and is followed by one. */
-static void add_embedded_paths(json_t *found, const char *text, size_t size)
+void inventory_add_embedded_paths(json_t *found, const char *text, size_t size)
 {
         for (const char *at = text;
              json_object_size(found) < EMBEDDED_MAX && (at = memchr(at, '/', size - (size_t)(at - text)));) {
@@ -222,19 +233,19 @@ json_t *inventory_list_embedded_paths(const struct inspection *in, const struct 
 
         json_object_foreach(p->environment, name, value)
         {
-                add_embedded_paths(found, json_string_value(value), json_string_length(value));
+                inventory_add_embedded_paths(found, json_string_value(value), json_string_length(value));
         }
         for (size_t i = 0; i < json_array_size(p->argv); i++) {
                 const char *word = string_at(p->argv, i),
                            *path = word[0] == '/' ? word : PATH_FORMAT("%s/%s", directory, word);
                 auto_free char *code = NULL;
-                add_embedded_paths(found, word, strlen(word));
+                inventory_add_embedded_paths(found, word, strlen(word));
                 if (is_generic(p, path) || !inventory_is_local(in, path) || !inspect_stat(in, path, &st) ||
                     !S_ISREG(st.st_mode) || st.st_size > CODE_SIZE_MAX)
                         continue;
                 ssize_t n = file_read_all(path, CODE_SIZE_MAX, &code);
                 if (n > 0)
-                        add_embedded_paths(found, code, (size_t)n);
+                        inventory_add_embedded_paths(found, code, (size_t)n);
         }
         return found;
 }
