@@ -415,6 +415,31 @@ json_t *packages_find_own(json_t *files, bool with_dependencies)
         return own;
 }
 
+void packages_remove_shipped(json_t *paths)
+{
+        const char *name;
+        json_t *unused;
+        void *next;
+
+        json_object_foreach_safe(paths, next, name, unused)
+        {
+                auto_free char *owners = query_rpm("-qf", "%{NAME}\n", name);
+                if (owners)
+                        json_object_del(paths, name);
+        }
+        json_object_foreach(get_dpkg_packages(), name, unused)
+        {
+                auto_free char *text = json_object_size(paths) > 0 ? read_paths(name) : NULL;
+                for (char *rest = text, *path; (path = strsep(&rest, "\n"));) {
+                        json_object_del(paths, path);
+                        if (text_starts_with(path, "/usr/"))
+                                json_object_del(paths, skip_usr(path));
+                        else
+                                json_object_del(paths, PATH_FORMAT("/usr%s", path));
+                }
+        }
+}
+
 json_t *packages_find_needed(const char *unit_file, const json_t *files)
 {
         json_t *needed = json_object(), *fields;

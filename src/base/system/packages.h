@@ -10,6 +10,8 @@
 /* Returns {NAME: true} of the packages that contain a key of `files`, and optionally of their dependencies from the same
  * source. The packages of the base system, such as a shell, are omitted. */
 json_t *packages_find_own(json_t *files, bool with_dependencies);
+/* Removes the keys of `paths` that any package has, including those of the base system. */
+void packages_remove_shipped(json_t *paths);
 /* Returns the installed packages that a service needs, as the keys of a new object. The value is true for those that
  * contain `unit_file` or a regular file among the keys of `files`. The others are those that these recommend, the
  * plugins (which depend on the unit's package), and all dependencies. */

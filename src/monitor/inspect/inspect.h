@@ -196,6 +196,10 @@ json_t *inspect_describe_path(const char *path, const struct stat *st);
 bool inspect_is_mounted_at_boot(const char *path);
 /* needs.c. Returns {NAME: true} of the other machines in /etc/hosts. */
 json_t *inspect_read_hosts(const struct inspection *in);
+/* ports.c. Assigns the listening sockets to the programs, as inspect_ports() also does. */
+void inspect_find_listeners(struct inspection *in, const struct program *programs, size_t count);
+/* ports.c. Returns the program's sockets as [{protocol, address, port, ipv4}]. */
+json_t *inspect_list_listeners(const struct program *p);
 /* ports.c. Returns whether a service or process of a group listens on the port. */
 bool inspect_port_is_managed(uint16_t port);
 

@@ -256,11 +256,12 @@ static json_t *describe_program(const struct inspection *in, const struct progra
                 if (path_is_within(path, "/etc") || path_is_within(path, "/run"))
                         json_array_append_new(files, json_string(path));
         }
-        return json_pack("{s:s, s:s, s:b, s:O, s:o, s:o, s:O, s:O}", "group",
+        return json_pack("{s:s, s:s, s:b, s:O, s:o, s:o, s:O, s:O, s:o, s:o}", "group",
                          json_get_string(p->group, "name"), "object", p->object, "is_running",
                          p->started_us != 0, "directories", p->directories, "configuration", files,
                          "packages", inventory_describe_packages(in, p), "accounts", p->accounts, "units",
-                         p->units);
+                         p->units, "listeners", inspect_list_listeners(p), "installed",
+                         inventory_list_installed(in, p));
 }
 
 /* Returns NULL after printing an error. */
@@ -301,6 +302,7 @@ static int print_inventory(char *const *names)
                                 .is_single_run = true};
         size_t count;
         struct program *programs = inventory_take(&in, &count);
+        inspect_find_listeners(&in, programs, count);
         for (size_t i = 0; i < count; i++)
                 json_array_append_new(json_object_get(reply, "programs"),
                                       describe_program(&in, &programs[i]));

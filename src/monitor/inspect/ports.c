@@ -117,6 +117,14 @@ static const struct listener *find_rival(const json_t *group, const struct liste
         return NULL;
 }
 
+static json_t *describe_listener(const struct listener *l)
+{
+        char ip[IP_TEXT_SIZE];
+
+        return json_pack("{s:s, s:s, s:i, s:b}", "protocol", l->protocol, "address", ip_format(&l->ip, ip),
+                         "port", l->port, "ipv4", l->has_ipv4);
+}
+
 /* Omits a port that the program shares with another one, because it evidently can. */
 static void describe_ports(struct inspection *in, const struct program *p)
 {
@@ -127,9 +135,7 @@ static void describe_ports(struct inspection *in, const struct program *p)
                 if (l->program != p || find_rival(p->group, l))
                         continue;
                 text_format(key, sizeof(key), "%s %u %s", l->protocol, l->port, ip_format(&l->ip, ip));
-                json_object_set_new(ports, key,
-                                    json_pack("{s:s, s:s, s:i, s:b}", "protocol", l->protocol, "address", ip,
-                                              "port", l->port, "ipv4", l->has_ipv4));
+                json_object_set_new(ports, key, describe_listener(l));
         }
         json_object_set_new(inspect_group_member(in, p->group, "ports"), p->object, ports);
 }
@@ -166,7 +172,7 @@ bool inspect_port_is_managed(uint16_t port)
         return false;
 }
 
-void inspect_ports(struct inspection *in, const struct program *programs, size_t count)
+void inspect_find_listeners(struct inspection *in, const struct program *programs, size_t count)
 {
         if (count == 0)
                 return;
@@ -174,6 +180,21 @@ void inspect_ports(struct inspection *in, const struct program *programs, size_t
         for (walk.program = programs; walk.program < programs + count; walk.program++)
                 if (walk.program->cgroup[0])
                         (void)nftw(walk.program->cgroup, assign_cgroup, 8, FTW_PHYS);
+}
+
+json_t *inspect_list_listeners(const struct program *p)
+{
+        json_t *list = json_array();
+
+        for (const struct listener *l = listeners; l < listeners + listener_count; l++)
+                if (l->program == p)
+                        json_array_append_new(list, describe_listener(l));
+        return list;
+}
+
+void inspect_ports(struct inspection *in, const struct program *programs, size_t count)
+{
+        inspect_find_listeners(in, programs, count);
         for (const struct program *p = programs; p < programs + count; p++) {
                 if (json_has_string(p->group, "owner", in->self))
                         describe_ports(in, p);

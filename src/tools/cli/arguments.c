@@ -82,6 +82,17 @@ static const struct {
         [OPTION_IF_MISSING] = {"if-missing", 0, NULL, "create only what does not exist yet"},
         [OPTION_WITNESS] = {"witness", 0, NULL, "invite the machine that will be the witness"},
         [OPTION_OPEN] = {"open", 0, "FIREWALL", "open haven's ports in nftables, ufw or firewalld"},
+        [OPTION_ADDRESS] = {"address", 0, "IP", "the virtual IP (default: this server's present address)"},
+        [OPTION_OWN_ADDRESS] = {"own-address", 0, "IP",
+                                "this server's new address, if the present one becomes virtual"},
+        [OPTION_NODE_ADDRESS] = {"node-address", 0, "IP", "the address of NODE (default: look up its name)"},
+        [OPTION_WITNESS_ADDRESS] = {"witness-address", 0, "IP", "the address of the witness"},
+        [OPTION_CHECK] = {"check", 0, "URL", "a page that shows whether the application works"},
+        [OPTION_MAIL] = {"mail", 0, "RECIPIENT", "send alerts to RECIPIENT"},
+        [OPTION_MAIL_SERVER] = {"mail-server", 0, "HOST",
+                                "a mail server that accepts alerts from both nodes"},
+        [OPTION_DRILL] = {"drill", 0, NULL, "test a failover at the end"},
+        [OPTION_PROPOSAL] = {"print", 0, NULL, "only print the proposed configuration"},
 };
 
 const char *arguments_option_name(enum cli_option option)

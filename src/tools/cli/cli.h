@@ -79,6 +79,15 @@ enum cli_option {
         OPTION_REPLACE_FILES,
         OPTION_WITNESS,
         OPTION_OPEN,
+        OPTION_ADDRESS,
+        OPTION_OWN_ADDRESS,
+        OPTION_NODE_ADDRESS,
+        OPTION_WITNESS_ADDRESS,
+        OPTION_CHECK,
+        OPTION_MAIL,
+        OPTION_MAIL_SERVER,
+        OPTION_DRILL,
+        OPTION_PROPOSAL,
         NUM_CLI_OPTIONS,
 };
 
@@ -195,6 +204,7 @@ enum cli_status command_password(const struct command *command, const struct arg
 enum cli_status command_token(const struct command *command, const struct arguments *a);
 enum cli_status command_keygen(const struct command *command, const struct arguments *a);
 enum cli_status command_init(const struct command *command, const struct arguments *a);
+enum cli_status command_setup(const struct command *command, const struct arguments *a);
 enum cli_status command_invite(const struct command *command, const struct arguments *a);
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a);
 enum cli_status command_database(const struct command *command, const struct arguments *a);

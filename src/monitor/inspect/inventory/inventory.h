@@ -46,6 +46,9 @@ json_t *inventory_describe_packages(const struct inspection *in, const struct pr
 /* scripts.c. Returns {PATH: true} of the program's scripts that no package has, and adds the programs that they call to `paths`. */
 json_t *inventory_list_scripts(const struct inspection *in, struct program *p);
 
+/* installed.c. Returns the member `installed` of the result. Requires inspect_files(). */
+json_t *inventory_list_installed(const struct inspection *in, const struct program *p);
+
 /* places.c. Fills in `replicated` and `foreign` of the inspection. */
 void inventory_read_places(struct inspection *in);
 /* Returns the key of `directories` that is the path or contains it, or NULL. */
