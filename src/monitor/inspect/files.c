@@ -289,24 +289,6 @@ static void add_default_configuration(struct file_set *set)
         }
 }
 
-/* A package can assemble its document root in /var from links to its code. */
-static void add_linked_document_roots(const struct file_set *set)
-{
-        json_auto_t *named = json_copy(set->program->paths);
-        char target[PATH_MAX];
-        const char *path;
-        json_t *unused;
-
-        json_object_foreach(named, path, unused)
-        {
-                if (inventory_is_local(set->in, path) &&
-                    realpath(PATH_FORMAT("%s/index.php", path), target) && path_is_within(target, "/usr")) {
-                        *strrchr(target, '/') = '\0';
-                        program_add_path(set->program, target);
-                }
-        }
-}
-
 /* Most paths in a script are those that it creates, so a script is not scanned like a configuration file. */
 static void add_scripts(struct file_set *set)
 {
@@ -357,7 +339,6 @@ static void collect_files(struct file_set *set, struct program *p)
                         add_pattern(set, string_at(drop_ins, i), true);
         add_paths(set, json_object_get(p->unit, "EnvironmentFiles"));
         if (!set->only_scans) {
-                add_linked_document_roots(set);
                 add_hosted_configuration(set);
                 add_scripts(set);
         }

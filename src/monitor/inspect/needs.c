@@ -94,7 +94,7 @@ static void report_denial(struct inspection *in, const struct program *p, const 
         inspect_report(
                 in, "service-file-differs", p, PATH_FORMAT("file %s", path),
                 "the user %s of %s can %s this path on %s, but not on %s, where it has the owner %s:%s and the mode %o",
-                user, p->object,
+                user, json_object_get(p->settings, "files") ? "the group" : p->object,
                 denied & R_OK         ? "read"
                 : denied & W_OK       ? "write"
                 : S_ISDIR(st.st_mode) ? "enter"

@@ -134,7 +134,8 @@ static void add_entries(struct path_set *set, const char *directory)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
                 if (text_is_sanitized(*path) && !inspect_is_backup(*path) && examine(set, *path, &st) &&
-                    (is_data ? S_ISDIR(st.st_mode) : inspect_is_installed(*path)))
+                    (is_data ? S_ISDIR(st.st_mode)
+                             : inspect_is_installed(*path) || text_ends_with(*path, ".php")))
                         add_path(set, *path, &st, !is_data);
         globfree(&found);
 }

@@ -148,10 +148,11 @@ def test_packages_name_the_configuration_and_the_damage(server, install):
     assert (package["damaged"], set(package["changed"])) == (["/usr/local/share/shop/code"], {"/etc/shop/main.conf", "/etc/shop.ini"})
 
 
-@pytest.mark.parametrize("root", ["/usr/local/share/shop", "/var/lib/public"])
+@pytest.mark.parametrize("root", ["/usr/local/share/shop", "/var/lib/public", "/var/lib/shop"])
 def test_configuration_of_a_packaged_document_root_is_found(server, root):
     server.sh("mkdir /var/lib/public; ln -s /usr/local/share/shop/index.php /var/lib/public")
-    server.sh(CONTENTS + "touch usr/local/share/shop/index.php\n" + DEB + "\necho 'root %s' >/etc/web.conf" % root)
+    server.sh(CONTENTS + "mkdir -p var/lib/shop; touch {usr/local/share,var/lib}/shop/index.php\n" + DEB +
+              "\necho 'root %s' >/etc/web.conf" % root)
     start_script(server, "web", "cat /etc/web.conf")
     assert set(inventory(server, "web")["configuration"]) >= {"/etc/web.conf", "/etc/shop/main.conf", "/etc/shop.ini"}
 

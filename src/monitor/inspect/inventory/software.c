@@ -145,6 +145,10 @@ static json_t *list_hosted_code(const struct inspection *in, const struct progra
 
         json_object_foreach(p->paths, path, unused)
         {
+                /* A package can assemble its document root in /var, from files or links. */
+                char target[PATH_MAX];
+                if (inventory_is_local(in, path) && realpath(PATH_FORMAT("%s/index.php", path), target))
+                        add_file(in, files, target);
                 if (!path_is_within(path, "/usr") || !inspect_stat(in, path, &st))
                         continue;
                 if (text_ends_with(path, ".so"))
