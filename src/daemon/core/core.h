@@ -273,6 +273,9 @@ void core_init_cluster(struct core *core);
  * unmarked 20 ms after the lease has expired, the supervisor releases everything by force. A single action
  * can take longer than that, for example if it removes many addresses. */
 void core_mark_releasing_before_stop(struct core *core, const struct cluster_action *action);
+/* Tells the supervisor about the running groups to which a new configuration has added exclusive data. Call this
+ * before their new resources start. A group that has lost such data keeps its flag until its next start. */
+void core_record_added_exclusive_data(struct core *core);
 /* Carries out one action of the state machine. */
 void core_execute_action(struct core *core, const struct cluster_action *action);
 /* Handles a report from the resource engine, for example that a group has started, stopped or failed. `user`

@@ -341,6 +341,7 @@ void core_init_cluster(struct core *core)
         start.now = instant_now();
         core->dispatching = true;
         cluster_init(core->cluster, core->settings, &start, &core->output);
+        core_record_added_exclusive_data(core);
         core_restart_times_load(core);
         apply_cluster_output(core);
         if (start.state_valid)

@@ -3,7 +3,8 @@ import pytest
 
 import ocf_agents
 import shared_disks
-from lab import wait_for
+from lab import tool, wait_for
+from lab.files import program
 from lab.nodes import sh
 from ocf_agents import THING
 
@@ -177,3 +178,22 @@ def test_a_group_that_was_removed_from_the_file_is_stopped_after_a_crash(agent_p
     alpha.start()
     assert [g["name"] for g in wait_for(alpha.status, 60, "havend responds")["groups"]] == ["other"]
     assert runs_on(c) == []
+
+
+@pytest.mark.simulated
+@pytest.mark.parametrize("command", ["reload", "restart"])
+def test_watchdog_protects_exclusive_data_that_a_running_group_has_gained(lab, cluster, command):
+    stuck = program(lab, "stuck", "#!/bin/sh\ncase $1 in start) touch /run/up;; stop) exit 1;; status) test -e /run/up || exit 3;; esac\n")
+    c = cluster(nodes=3, arbiter="none", extra="watchdog { device = %s }\n" % program(lab, "watchdog", ""),
+                groups=["group db { nodes = {alpha, beta}  script app { command = %s } }\n" % stuck])
+    for node in c.nodes.values():
+        node.wrap = ["env", "LD_PRELOAD=" + tool("watchdog.so"), "LAB_MAGIC_CLOSE=1"]
+    c.start()
+    c.wait_group("db", "alpha")
+    c.reconfigure(c.text.replace("script app", "exclusive = data  script app"))
+    for node in c.nodes.values():
+        node.haven(command)
+    c.wait_well()
+    lab.cut(c.machine("alpha"))
+    wait_for(lambda: "keepalives stopped" in c["alpha"].log(), 3, "the supervisor lets the watchdog expire")
+    c.power_cut_all()

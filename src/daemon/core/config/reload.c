@@ -274,6 +274,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         core_problems_suspend(core);
         core->config = fresh;
         core_start_times_reindex(core, old);
+        core_record_added_exclusive_data(core);
         if (confirm)
                 core_confirm_prepare_rollback(core, old, *confirm);
         if (core_checks_open(core) < 0)

@@ -138,6 +138,14 @@ static void record_exclusive_data_flag(struct core *core, int group)
                 g->exclusive == EXCLUSIVE_DATA;
 }
 
+void core_record_added_exclusive_data(struct core *core)
+{
+        for (int g = 0; g < (int)core->config->group_count; g++)
+                if (core->config->group[g].exclusive == EXCLUSIVE_DATA &&
+                    cluster_holds_group(core->cluster, core->config->group[g].id))
+                        record_exclusive_data_flag(core, g);
+}
+
 /* Fails the action with an event of this type, because the group cannot be marked as held in shared memory. */
 static void report_pending_cleanup(struct core *core, const struct cluster_action *a,
                                    enum cluster_event_type type)
