@@ -123,7 +123,8 @@ static void validate_ungated_wait(struct config_tree *t, const struct config *c)
 /* Returns the reason why two resources conflict because they control the same underlying object, or NULL if
  * they do not conflict. */
 static const char *conflict_reason(const struct config_group *g, const struct config_resource *r,
-                                   const struct config_group *og, const struct config_resource *o)
+                                   const struct config_group *og, const struct config_resource *o,
+                                   bool share_node)
 {
         bool both_run =
                 r->kind != o->kind && resource_type_of(r)->has_cgroup && resource_type_of(o)->has_cgroup;
@@ -133,7 +134,7 @@ static const char *conflict_reason(const struct config_group *g, const struct co
                        "one of them";
         if (r->kind != o->kind || !resource_type_of(r)->conflict)
                 return NULL;
-        return resource_type_of(r)->conflict(r, o, config_groups_share_node(g, og));
+        return resource_type_of(r)->conflict(r, o, share_node);
 }
 
 /* Reports a conflict at the position of `r`, which must be the later of the two resources in the files. */
@@ -163,16 +164,18 @@ static void validate_resource_conflicts(struct config_tree *t, const struct conf
         const struct config_group *g = &c->group[group];
         const struct config_resource *r = &g->resource[resource];
 
-        for (size_t i = 0; i <= group; i++)
-                for (size_t j = 0; j < (i == group ? resource : c->group[i].resource_count); j++) {
-                        const struct config_group *og = &c->group[i];
+        for (size_t i = 0; i <= group; i++) {
+                const struct config_group *og = &c->group[i];
+                bool share_node = config_groups_share_node(g, og);
+                for (size_t j = 0; j < (i == group ? resource : og->resource_count); j++) {
                         const struct config_resource *o = &og->resource[j];
-                        const char *why = conflict_reason(g, r, og, o);
+                        const char *why = conflict_reason(g, r, og, o, share_node);
                         if (why && is_location_before(r->place, o->place))
                                 report_conflict(t, o, g, r, why);
                         else if (why)
                                 report_conflict(t, r, og, o, why);
                 }
+        }
 }
 
 static void validate_resource(struct config_tree *t, const struct config *c, size_t group, size_t resource)

@@ -160,6 +160,11 @@ char *config_format_setting(const struct config_setting *setting, const struct s
                 value_strings_free(&texts);
                 return result;
         }
+        if (texts.count == 0 || (!setting->is_list && texts.count == 1 && !texts.text[0][0])) {
+                result = config_xstrdup(setting->is_list ? "{}" : texts.count ? "\"\"" : "");
+                value_strings_free(&texts);
+                return result;
+        }
         FILE *to = memory_stream_open(&result, &size);
         if (setting->is_list)
                 fputc('{', to);

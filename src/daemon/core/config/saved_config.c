@@ -142,6 +142,14 @@ static bool is_running_locally(const struct shared_state *shared, uint32_t group
         return false;
 }
 
+static bool runs_data_group(const struct shared_state *shared)
+{
+        for (size_t i = 0; i < GROUPS_MAX; i++)
+                if (shared->exclusive_data[i] && shared->group[i].ownership > OWNERSHIP_WARM)
+                        return true;
+        return false;
+}
+
 /* Returns whether the configuration file lacks a group with `exclusive = data`, or a resource of such a
  * group, that the previous haven-core may have left running. With that file, this process would never stop
  * the resource, yet would report the group as released and keep the watchdog from resetting the machine. That
@@ -155,7 +163,9 @@ static bool config_lacks_running_data_group(const struct core *core, const char 
         const struct shared_state *shared = core->inherited.shared;
         bool lacks = false, first = shared->core <= 1;
 
-        if (access(path, F_OK) == -1 || (first && state_load(core->options.state_dir, &s, text) != 0))
+        /* A successor has little time before the lease expires, so it reads the file only if it must. */
+        if (access(path, F_OK) == -1 ||
+            (first ? state_load(core->options.state_dir, &s, text) != 0 : !runs_data_group(shared)))
                 return false;
         struct config *before = load_saved_config(core, path, ignore_config_error);
         for (size_t i = 0; before && i < before->group_count; i++) {
