@@ -155,7 +155,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 *move* _GROUP_ [_NODE_] [*--no-wait*] [*--accept-loss*] [*--force*]
 	Moves the group, and the groups that must run with it, to _NODE_. Without _NODE_, the target is the node that the group would fail over
 	to. The target must have enough free capacity. The group does not fail back from there until it fails, leaves that node, or you
-	run *haven clear*. A move that has failed has no further effect, but one that maintenance delays happens afterward.
+	run *haven clear*. A move that has failed has no further effect, and the target of an earlier move is preferred again,
+	unless the leader has changed meanwhile. A move that maintenance delays happens afterward.
 
 	The commands *move*, *drill* and *standby* are refused if they would stop a running group, unless you give *--force*. That is the case
 	if the target has a problem that would make the start fail, if it lacks a file of the setting *same*, or if the checks that run there

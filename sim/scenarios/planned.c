@@ -166,6 +166,31 @@ static void test_stalled_move_ends(struct scenario_context *s)
         scenario_expect_holder(s, 0, is_brief ? GAMMA : ALPHA);
 }
 
+/* The group would fail back to alpha if the second move ended the preference of the first. */
+static void test_failed_move_restores_earlier_one(struct scenario_context *s)
+{
+        scenario_move_group(s, 0, BETA);
+        scenario_run_for(s, span_s(2));
+        if (s->seed % 3 == 0) {
+                world_set_service_faults(s->w, GAMMA, (struct service_faults){.broken_groups = 1});
+                scenario_move_group(s, 0, GAMMA);
+        } else if (s->seed % 3 == 1) {
+                scenario_issue_command(s, COMMAND_MAINTENANCE_ON, 0, NODE_NONE, SPAN_ZERO);
+                scenario_run_for(s, span_s(1));
+                scenario_move_group(s, 0, GAMMA);
+                scenario_run_for(s, span_s(1));
+                world_set_prerequisite_missing(s->w, GAMMA, 0, true);
+                scenario_run_for(s, span_s(1));
+                scenario_issue_command(s, COMMAND_MAINTENANCE_OFF, 0, NODE_NONE, SPAN_ZERO);
+        } else { /* This move succeeds, so the first one has ended. */
+                scenario_move_group(s, 0, GAMMA);
+                scenario_run_for(s, span_s(2));
+                world_shut_down_node(s->w, GAMMA);
+        }
+        scenario_run_for(s, span_s(65));
+        scenario_expect_holder(s, 0, s->seed % 3 == 2 ? ALPHA : BETA);
+}
+
 /* The other node is in standby, so that the group cannot leave the node on which its primary crashes. */
 static void test_move_ends_with_crash_of_primary(struct scenario_context *s)
 {
@@ -285,6 +310,10 @@ const struct scenario scenarios_planned[] = {
          "a move is canceled if its target cannot take the group for a minute",
          {.nodes = 3},
          test_stalled_move_ends},
+        {"move-is-undone",
+         "after a move has failed, the group stays where an earlier move had put it",
+         {.nodes = 3},
+         test_failed_move_restores_earlier_one},
         {"move-ends-with-crash",
          "a move ends when the primary crashes at its target",
          {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness},

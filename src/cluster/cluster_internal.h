@@ -282,6 +282,10 @@ bool leader_reconcile_group(struct cluster *c, uint8_t g, const struct assignmen
 void leader_begin_switchover(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 /* Makes the group and its colocated groups prefer the node, as `haven move` does. NODE_NONE ends the preference. */
 void leader_set_move_target(struct cluster *c, uint8_t g, uint8_t node);
+/* Likewise, but remembers the present preference until the move has succeeded. */
+void leader_begin_move(struct cluster *c, uint8_t g, uint8_t node);
+/* Ends the preference of a move that has failed, and restores the one that the move has replaced. */
+void leader_undo_move(struct cluster *c, uint8_t g);
 void leader_record_failure(struct cluster *c, uint8_t g, uint8_t node, const char *what);
 void leader_expire_failures(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Removes the node's failure record. `why` is for the log. */

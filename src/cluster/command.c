@@ -90,7 +90,7 @@ static enum command_error apply_move(struct cluster *c, uint8_t g, uint8_t node)
 
         if (to == NODE_NONE)
                 return COMMAND_ERR_NOT_POSSIBLE;
-        leader_set_move_target(c, g, to);
+        leader_begin_move(c, g, to);
         return COMMAND_OK;
 }
 

@@ -203,6 +203,11 @@ struct group_bookkeeping {
         instant ready_since;
         /* Since when the target of `haven move` cannot take the group; INSTANT_LONG_AGO if it can. */
         instant move_stalled_since;
+        /* The target of an earlier move, which applies again if the move that has replaced it fails. */
+        struct replaced_move {
+                uint32_t term; /* of the leader that knows this; 0 if there is no such move */
+                uint8_t target;
+        } replaced_move;
         instant owner_leaving_since; /* INSTANT_LONG_AGO unless the owner is shutting down (rule K13) */
         uint8_t refusals;
         bool blocked_logged;

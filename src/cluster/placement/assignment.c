@@ -29,14 +29,37 @@ void leader_set_move_target(struct cluster *c, uint8_t g, uint8_t node)
                 struct assignment *a = document_find_group(document_edit(c), id);
                 if (a)
                         a->move_target = node;
+                c->tracking[__builtin_ctzll(unit)].replaced_move.term = 0;
         }
+}
+
+void leader_begin_move(struct cluster *c, uint8_t g, uint8_t node)
+{
+        const struct assignment *a = group_assignment(c, g);
+        struct replaced_move replaced = c->tracking[g].replaced_move;
+
+        if (replaced.term != c->state.term && a->owner != NODE_NONE && a->owner == a->move_target)
+                replaced = (struct replaced_move){c->state.term, a->owner};
+        leader_set_move_target(c, g, node);
+        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit && node != replaced.target;
+             unit &= unit - 1)
+                c->tracking[__builtin_ctzll(unit)].replaced_move = replaced;
+}
+
+void leader_undo_move(struct cluster *c, uint8_t g)
+{
+        struct replaced_move replaced = c->tracking[g].replaced_move;
+        bool applies = replaced.term == c->state.term && peer_is_online(c, replaced.target) &&
+                       !(group_assignment(c, g)->failed & 1ULL << replaced.target);
+
+        leader_set_move_target(c, g, applies ? replaced.target : NODE_NONE);
 }
 
 /* Rule V13: a move ends when the group or the node fails at its target. */
 static void end_move_to(struct cluster *c, uint8_t g, uint8_t node)
 {
         if (group_assignment(c, g)->move_target == node)
-                leader_set_move_target(c, g, NODE_NONE);
+                leader_undo_move(c, g);
 }
 
 /* Rule V13: a move also ends when the group goes to another node. */

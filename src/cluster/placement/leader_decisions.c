@@ -350,8 +350,25 @@ static void cancel_stalled_move(struct cluster *c, const struct placement *p)
                 cluster_log(c, EVENT_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[p->main_group].name,
                             "stays on %s, because %s has been unable to take over the group for a minute",
                             cluster_node_name(c, a->owner), cluster_node_name(c, a->move_target));
-                leader_set_move_target(c, p->main_group, NODE_NONE);
+                leader_undo_move(c, p->main_group);
         }
+}
+
+/* A move cannot fail any more once all its groups have passed their verification on the target. */
+static void complete_move(struct cluster *c, uint64_t unit)
+{
+        for (uint64_t left = unit; left; left &= left - 1) {
+                uint8_t g = (uint8_t)__builtin_ctzll(left);
+                const struct assignment *a = group_assignment(c, g);
+                if (c->tracking[g].replaced_move.term == 0 || a->move_target == NODE_NONE)
+                        return;
+                struct group_report report = cluster_group_report(c, a->move_target, g);
+                if (a->admin == GROUP_ENABLED &&
+                    (report.state != OWNERSHIP_STARTED || report.verification != VERIFICATION_PASSED))
+                        return;
+        }
+        for (; unit; unit &= unit - 1)
+                c->tracking[__builtin_ctzll(unit)].replaced_move.term = 0;
 }
 
 /* Applies the placement `p` to the colocated groups in the mask `unit`, which either all move or all wait. */
@@ -360,6 +377,7 @@ static void place_colocated_groups(struct cluster *c, const struct placement_que
 {
         bool now = p->to != NODE_NONE && !node_owns_all_groups(c, unit, p->to) && may_move_now(c, q, unit, p);
 
+        complete_move(c, unit);
         cancel_stalled_move(c, p);
         if (should_await_ready_nodes(c, q, p) || await_reload(c, p).reason[0])
                 return;

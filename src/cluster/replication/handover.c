@@ -234,7 +234,7 @@ static void cancel_failed_move(struct cluster *c, uint8_t g)
             !peer_holds_epoch(c, a->owner, g, a->epoch) ||
             cluster_group_report(c, a->owner, g).state != OWNERSHIP_STARTED)
                 return;
-        leader_set_move_target(c, g, NODE_NONE);
+        leader_undo_move(c, g);
         cluster_log(c, EVENT_GROUP_MOVED, CODE_MOVE_CANCELED, c->settings->group[g].name,
                     "stays on %s, because the replica on %s has not become synchronous",
                     cluster_node_name(c, a->owner), cluster_node_name(c, target));
