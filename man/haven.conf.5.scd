@@ -480,6 +480,9 @@ and until then no other node starts that unit or the resources after it.
 A *process* _NAME_ section in a group manages a program that stays in the foreground. _NAME_ must differ from the names of the *script* and
 *ocf* resources in the same group.
 
+When the program exits during a stop, its remaining processes receive SIGTERM, and have the rest of *stop-timeout*. If it exits at any other
+time, the resource has failed, and they are killed with it.
+
 *command* = _COMMAND_
 	The program and its arguments. Required.
 

@@ -370,13 +370,23 @@ void child_signal(struct child *child, int signal)
                 (void)kill(child->pid, signal);
 }
 
-int child_signal_process(struct child *child, int signal)
+static int send_to_process(struct child *child, int signal, siginfo_t *info)
 {
         if (child->pid == 0) {
                 child->pending_signal = signal;
                 return 0;
         }
-        return syscall(SYS_pidfd_send_signal, child->pidfd, signal, NULL, 0) == -1 ? -errno : 0;
+        return syscall(SYS_pidfd_send_signal, child->pidfd, signal, info, 0) == -1 ? -errno : 0;
+}
+
+int child_signal_process(struct child *child, int signal)
+{
+        return send_to_process(child, signal, NULL);
+}
+
+int child_queue_signal(struct child *child, int signal)
+{
+        return send_to_process(child, signal, &(siginfo_t){.si_signo = signal, .si_code = SI_QUEUE});
 }
 
 void child_abandon_and_kill(struct child *child, uint64_t grace_ms)

@@ -65,6 +65,8 @@ int child_pid(const struct child *child);
 void child_signal(struct child *child, int signal);
 /* Like child_signal(), but signals only the process itself. Returns 0 or a negative errno. */
 int child_signal_process(struct child *child, int signal);
+/* Like child_signal_process(), but the receiver sees the code SI_QUEUE, which kill(1) does not send. */
+int child_queue_signal(struct child *child, int signal);
 /* Cancels the exit callback, and kills the child unless it exits within `grace_ms` (0 kills it immediately).
  * The `struct child` is freed when the process has exited, and keeps the event loop alive until then. */
 void child_abandon_and_kill(struct child *child, uint64_t grace_ms);

@@ -203,6 +203,17 @@ def test_event_names_each_killed_resource(lab, servers):
     assert "TimeoutStopSec" in killed[-2]
 
 
+def test_child_of_a_wrapper_script_finishes_its_job_or_is_named(lab, cluster):
+    def wrapped(name, command, settings=""):
+        return process(name, "/bin/sh %s" % write(lab, "wraps-" + name, command + "\nexit\n"), settings)
+
+    c = start(cluster, wrapped("worker", worker(lab)), wrapped("stubborn", app(lab, 80), "stop-timeout = 1s"), CHECK)
+    c.haven("stop", "web")
+    c.wait_group("web", state="stopped")
+    assert pathlib.Path(lab.directory, "job").read_text(encoding="ascii") == "done\n"
+    assert [text.split()[1] for text in events(c["alpha"], "program-killed")] == ["stubborn"]
+
+
 @pytest.mark.parametrize("command", ["run", "lock"])
 @pytest.mark.parametrize("client", ["running", "suspended"])
 def test_event_names_a_killed_job(lab, cluster, command, client):

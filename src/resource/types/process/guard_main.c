@@ -11,6 +11,9 @@
  * killed). It also exits when LIFE_FD reports end of file. LIFE_FD is a pipe whose only write end belongs to
  * the supervisor.
  *
+ * A signal that was sent as by sigqueue(3) announces a stop. When COMMAND has then exited, the guard sends
+ * SIGTERM to the remaining processes and waits for them, because COMMAND might only be a wrapper script.
+ *
  * With -g, COMMAND starts only after a byte has been read from GO_FD, so that haven-core can record the
  * guard's PID first. With -l, the output of COMMAND goes to the systemd journal under NAME, if the journal is
  * available. Signals sent to the guard are forwarded to COMMAND. The guard uses no timers and links only
@@ -46,6 +49,8 @@ struct guard {
         char **command;
         bool is_init;
         pid_t child;
+        bool is_stopping, has_command_exited;
+        int exit_status; /* of COMMAND */
 };
 
 static void print_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
@@ -183,19 +188,39 @@ static void wait_for_start_permission(const struct guard *g)
         close(g->start_fd);
 }
 
-/* Reaps all children that have exited, and exits if the command is among them. */
-static void reap_children(const struct guard *g)
+/* Outside a PID namespace, only the command's process group can be signaled. */
+static void on_command_exit(struct guard *g, int status)
+{
+        g->has_command_exited = true;
+        g->exit_status = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+        if (!g->is_stopping || kill(g->is_init ? -1 : -g->child, SIGTERM) == -1)
+                kill_all_and_exit(g, g->exit_status);
+        kill(g->is_init ? -1 : -g->child, SIGCONT);
+}
+
+/* Reaps all children that have exited, and exits if there is nothing left to wait for. */
+static void reap_children(struct guard *g)
 {
         int status;
         pid_t pid;
 
         while ((pid = waitpid(-1, &status, WNOHANG)) > 0)
-                if (pid == g->child)
-                        kill_all_and_exit(g,
-                                          WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
+                if (pid == g->child && !g->has_command_exited)
+                        on_command_exit(g, status);
+        if (g->has_command_exited && (pid == -1 || (!g->is_init && kill(-g->child, 0) == -1)))
+                kill_all_and_exit(g, g->exit_status);
 }
 
-static void __attribute__((noreturn)) supervise_command(const struct guard *g, int signals)
+static void forward_signal(struct guard *g, const struct signalfd_siginfo *info)
+{
+        g->is_stopping |= info->ssi_code == SI_QUEUE;
+        if (!g->has_command_exited && kill(g->child, (int)info->ssi_signo) == -1 && errno == EPERM)
+                print_error(
+                        "cannot signal %s: sending a signal to another user's process requires CAP_KILL (--cap-add KILL)",
+                        g->command[0]);
+}
+
+static void __attribute__((noreturn)) supervise_command(struct guard *g, int signals)
 {
         struct pollfd fds[] = {{.fd = signals, .events = POLLIN}, {.fd = g->supervisor_fd, .events = POLLIN}};
         struct signalfd_siginfo info;
@@ -210,10 +235,8 @@ static void __attribute__((noreturn)) supervise_command(const struct guard *g, i
                 while (read(signals, &info, sizeof(info)) == sizeof(info)) {
                         if (info.ssi_signo == SIGCHLD)
                                 reap_children(g);
-                        else if (kill(g->child, (int)info.ssi_signo) == -1 && errno == EPERM)
-                                print_error(
-                                        "cannot signal %s: sending a signal to another user's process requires CAP_KILL (--cap-add KILL)",
-                                        g->command[0]);
+                        else
+                                forward_signal(g, &info);
                 }
         }
 }

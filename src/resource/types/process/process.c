@@ -588,7 +588,7 @@ static bool may_be_initializing(const struct process_resource *p)
 static void send_stop_signal(void *user)
 {
         struct process_resource *p = user;
-        int error = child_signal_process(p->guard, signal_by_name(p->r.config.process.stop_signal));
+        int error = child_queue_signal(p->guard, signal_by_name(p->r.config.process.stop_signal));
 
         if (error && error != -ESRCH) {
                 resource_report_kill(&p->r, NULL, "its stop signal cannot be sent");
