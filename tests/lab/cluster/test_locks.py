@@ -85,6 +85,16 @@ def test_an_operator_takes_it_away(pair, tmp_path):
     assert lock(c, "beta", "--wait", "20", "stuck", "--", "true").returncode == 0
 
 
+@pytest.mark.simulated
+def test_lock_waits_for_the_election_after_a_restart_of_the_leader(cluster):
+    c = cluster(timing={"heartbeat": "2s", "dead": "20s"})
+    c.start(timeout=120)
+    leader = c["alpha"].status()["leader"]
+    c[leader].haven("restart")
+    done = lock(c, leader, "job", "--", "true", timeout=120)
+    assert done.returncode == 0, done
+
+
 def test_it_outlives_the_core_and_ends_before_the_lease(cluster, tmp_path):
     c = cluster()
     c.start()

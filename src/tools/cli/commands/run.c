@@ -871,8 +871,9 @@ enum cli_status command_run(const struct command *command, const struct argument
  * can be granted to another holder. */
 
 /* How long `haven lock` waits for an answer without --wait. The cluster leader grants locks, so the time must
- * allow for a leader election. */
-#define LEADER_ELECTION_TIMEOUT span_s(10)
+ * allow for a leader election, which also takes a few failure timeouts. */
+#define LEADER_ELECTION_TIMEOUT          span_s(10)
+#define LEADER_ELECTION_FAILURE_TIMEOUTS 3
 /* A shorter --wait is raised to this value. Even a free lock takes time to acquire, because the leader saves
  * the cluster state to disk before granting it. */
 #define GRANT_TIMEOUT_MIN    span_s(1)
@@ -914,11 +915,20 @@ static int report_lock_failure(const struct run_context *r, const char *director
         return conflict ? run_report_conflict(r) : CLI_PROGRAM_NOT_RUN;
 }
 
+static span query_failure_timeout(const char *directory)
+{
+        json_auto_t *answer = cli_request_quietly(PATH_FORMAT("%s/%s", directory, PATH_SOCKET), "status");
+
+        return span_us(
+                json_get_integer(json_object_get(json_object_get(answer, "view"), "speed"), "dead_us"));
+}
+
 /* Tries to acquire the lock until the deadline `due`, and then runs the command. If another program holds the
  * lock, gives up at once unless `waits` is set. Returns the exit status. */
 static int acquire_lock_and_run(struct run_context *r, const char *directory, bool waits, instant due)
 {
         struct haven_role here;
+        bool is_deadline_final = waits;
 
         for (;;) {
                 int error = run_refresh_ownership(r);
@@ -928,6 +938,11 @@ static int acquire_lock_and_run(struct run_context *r, const char *directory, bo
                     !error) { /* The lock was granted, but was lost before the command started. */
                         haven_unlock(r->haven, r->name + 1);
                         continue;
+                }
+                if (!is_deadline_final && instant_reached(instant_now(), due)) {
+                        due = instant_add(due, span_multiply(query_failure_timeout(directory),
+                                                             LEADER_ELECTION_FAILURE_TIMEOUTS));
+                        is_deadline_final = true;
                 }
                 bool gone = error == -ENOTCONN && haven_role(r->haven, "", &here) == -ENOTCONN;
                 if (error == -EPERM || (!waits && (r->role.node[0] || gone)) ||
