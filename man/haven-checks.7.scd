@@ -77,8 +77,8 @@ timestamps. The others need Linux 5.6 for UDP. haven does not see the sockets in
 In these cases, a check is reported as down, but haven restarts and moves nothing. A group's check becomes a problem after 20s.
 
 - An *http* check gets status 503 with a Retry-After header. This applies for ten minutes, whatever the value of the header. Meanwhile,
-  a failback waits, and a switchover is refused unless forced. A switchover whose target shows that page is undone; a change of the
-  configuration is not. A *pool* still prefers its other servers, and an *anycast* address its other nodes.
+  a failback waits, and a switchover is refused unless forced. A switchover or a change of the configuration is undone if the page
+  appears with it. A *pool* still prefers its other servers, and an *anycast* address its other nodes.
 - The failure began during a restart, reload or package upgrade of a *service*. This applies until *start-timeout* after the restart, to the
   checks of the unit's group and of the groups that run *with* or *after* it.
 

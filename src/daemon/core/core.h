@@ -142,7 +142,8 @@ struct core {
                 struct group_verification {
                         instant up_since; /* when all resources were last found up; 0 while they are not */
                         bool has_failed; /* a resource or check has failed, and the group has not recovered yet */
-                        bool is_trial; /* see cluster_action.trial */
+                        bool is_trial;              /* see cluster_action.trial */
+                        instant page_doubted_until; /* see core_verification_accepts_page() */
                         uint8_t as_standby; /* the enum verification for the time when the group does not run here */
                 } verification;
                 bool was_waiting;   /* at the last core_waits_update() */

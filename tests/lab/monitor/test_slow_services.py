@@ -3,6 +3,7 @@ import json
 import os
 import signal
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -155,6 +156,18 @@ def test_apply_succeeds_behind_a_maintenance_page(lab, cluster, change):
     assert count(c, {"group-broken", "group-failed"}) == 0
     pages.set_mode(control(lab), "error")
     wait_for(lambda: count(c, {"group-broken", "group-failed"}), FAILURE, "the end of the excuse is noticed")
+
+
+def test_apply_undoes_a_change_that_causes_a_maintenance_page(lab, cluster):
+    c = cluster(service=None, groups=[group('process shop { command = "%s" }\n' % " ".join(command(lab)) + CHECK % "")])
+    start(c)
+    pages.set_mode(control(lab, "wrong"), "maintenance")
+    changed = os.path.join(lab.directory, "changed.conf")
+    Path(changed).write_text(c.text.replace(control(lab), control(lab, "wrong")))
+    done = c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", changed, check=False, timeout=120)
+    assert done.returncode == 1 and "Retry-After" in done.stderr, done
+    assert control(lab, "wrong") not in Path(c.config_path("alpha")).read_text()
+    wait_check(c[c.owner()], " up ")
 
 
 def test_report_only_check_neither_restarts_nor_prevents_a_move(lab, cluster):

@@ -10,6 +10,7 @@
 #include "daemon/core/config/loader.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/core.h"
+#include "daemon/core/group/verification.h"
 #include "daemon/core/monitoring/watch.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
@@ -272,6 +273,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
         free(core->settings);
         core->settings = settings;
         core_problems_suspend(core);
+        core_verification_before_reload(core);
         core->config = fresh;
         core_start_times_reindex(core, old);
         core_record_added_exclusive_data(core);

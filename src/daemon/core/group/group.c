@@ -380,7 +380,8 @@ static const char *find_excuse(const struct core *core, int group, const struct 
         /* The last success was up to an interval before the first failure, which can have started late. */
         instant passed_at = instant_sub(result->failing_since, span_add(check->interval, span_ms(500)));
 
-        if (result->condition == CONDITION_MAINTENANCE && !core->started[group].verification.is_trial)
+        if (result->condition == CONDITION_MAINTENANCE &&
+            core_verification_accepts_page(core, group, (size_t)(check - core->config->group[group].check)))
                 return "haven waits up to 10 min for the maintenance to end";
         struct ip target = core_check_target(check);
         if (is_address_configured(core->config, &target) &&

@@ -98,7 +98,15 @@ static bool gets_maintenance_page(const struct core *core, const struct config_c
                result.condition == CONDITION_MAINTENANCE;
 }
 
-/* A service that shows its maintenance page has come up, unless the former node of a switchover showed none. */
+bool core_verification_accepts_page(const struct core *core, int group, size_t check)
+{
+        const struct group_runtime *r = &core->started[group];
+
+        return !r->verification.is_trial &&
+               (r->passed_checks & 1U << check ||
+                instant_reached(instant_now(), r->verification.page_doubted_until));
+}
+
 static bool have_checks_passed(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -107,7 +115,8 @@ static bool have_checks_passed(struct core *core, int group)
         for (size_t i = 0; core->checker && i < g->check_count; i++)
                 if (gives_prompt_result(&g->check[i]) && !g->check[i].everywhere &&
                     !g->check[i].report_only && !(r->passed_checks & 1U << i) &&
-                    (r->verification.is_trial || !gets_maintenance_page(core, &g->check[i])))
+                    !(core_verification_accepts_page(core, group, i) &&
+                      gets_maintenance_page(core, &g->check[i])))
                         return false;
         return !r->verification.has_failed ||
                core_get_group_check_result(core, g->name) != ENGINE_CHECKS_FAIL;
@@ -150,6 +159,15 @@ static bool shows_maintenance_page(const struct core *core, const struct config_
                     gets_maintenance_page(core, &g->check[i]))
                         return true;
         return false;
+}
+
+void core_verification_before_reload(struct core *core)
+{
+        for (size_t g = 0; g < core->config->group_count; g++)
+                core->started[g].verification.page_doubted_until =
+                        shows_maintenance_page(core, &core->config->group[g])
+                                ? INSTANT_LONG_AGO
+                                : instant_add(instant_now(), TRIAL_DURATION_MAX);
 }
 
 static bool is_pinned(const struct core *core, int group)
