@@ -21,6 +21,7 @@
 #define PATH_ROLLBACK_CONFIG "unconfirmed.conf"
 #define PATH_START_TIMES     "started"
 #define PATH_LOGINS          "web.logins"
+#define PATH_PAUSES          "pauses"
 #define PATH_RESTART_TIMES   "restart-times"
 #define PATH_WITNESS_SOCKET  "witness.sock"
 /* Files of `haven apply` in the run directory. */

@@ -93,7 +93,7 @@ struct shared_state {
         _Alignas(8) int64_t last_ack_us;
         bool is_leader;
         /* How many times the supervisor has forcibly stopped all of this node's groups and removed their
-         * addresses. */
+         * addresses. The next haven-core logs that, and resets the count. */
         _Atomic uint32_t forced_releases;
         /* An eventfd with which haven-core wakes the supervisor, for example when it begins to run a group.
          * It has the same number in both processes; -1 if there is none. */

@@ -3,6 +3,7 @@
 
 #include "cluster/cluster_internal.h"
 
+#include <assert.h>
 #include <string.h>
 
 /* how long a heartbeat gap is remembered; the same as for the delays of delay_stats.h */
@@ -80,6 +81,17 @@ span pauses_repeated_gap(const struct pause_history *p, span maximum, instant no
                         longest = span_max(longest, p->gap[i][k].length);
                 }
         return second;
+}
+
+struct interruption cluster_recent_pause(const struct cluster *c, size_t index)
+{
+        assert(index < PAUSES_REPEAT_THRESHOLD);
+        return c->restarts.pauses.own[index];
+}
+
+void cluster_restore_pause(struct cluster *c, struct interruption pause)
+{
+        pauses_record_local_pause(&c->restarts.pauses, pause.length, pause.end);
 }
 
 span cluster_repeated_pause(const struct cluster *c, instant now)

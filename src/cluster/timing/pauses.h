@@ -7,11 +7,6 @@
 /* the number of failure timeouts from 1 s to RESTART_FAILURE_TIMEOUT_MAX that tuning can choose */
 #define LONG_TIMEOUT_STEP_COUNT 7
 
-struct interruption {
-        instant end; /* LONG_AGO: the entry is unused */
-        span length;
-};
-
 struct pause_history {
         struct interruption own[PAUSES_REPEAT_THRESHOLD]; /* the latest pauses of this node, newest first */
         /* For each failure timeout in timeouts_ms[] (pauses.c), the latest two heartbeat gaps for which it is

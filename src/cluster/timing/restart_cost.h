@@ -62,6 +62,15 @@ void cluster_set_unfreezable(struct cluster *c, uint8_t group, bool unfreezable)
 #define PAUSES_REPEAT_THRESHOLD 3 /* this many pauses within PAUSES_WINDOW count as repeated */
 #define PAUSES_WINDOW           span_s(86400)
 
+struct interruption {
+        instant end; /* LONG_AGO: the entry is unused */
+        span length;
+};
+
+/* Returns one of this node's last PAUSES_REPEAT_THRESHOLD pauses, where 0 is the newest. */
+struct interruption cluster_recent_pause(const struct cluster *c, size_t index);
+/* Records a pause of an earlier haven-core. The oldest must come first. */
+void cluster_restore_pause(struct cluster *c, struct interruption pause);
 /* Returns the longest of this node's last PAUSES_REPEAT_THRESHOLD pauses, or 0 unless all lie within
  * PAUSES_WINDOW. */
 span cluster_repeated_pause(const struct cluster *c, instant now);

@@ -15,6 +15,7 @@
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/quorum/unfence.h"
+#include "daemon/core/saved_pauses.h"
 
 #include <assert.h>
 #include <string.h>
@@ -317,12 +318,39 @@ void core_dispatch_event(struct core *core, const struct cluster_event *event)
                 core_freezing_update(core);
                 core_connections_update(core);
                 core_restart_times_update(core);
+                core_saved_pauses_update(core);
                 core_problems_update(core);
                 core_notify_status_change(core);
                 core_drill_update(core);
         }
         if (!core->exiting)
                 arm_deadline_timer(core);
+}
+
+/* The supervisor cannot write events. It kills only its own cgroup, and so no systemd unit. */
+static void log_programs_killed_by_supervisor(struct core *core, const struct cluster_shared_state *shared)
+{
+        char text[CLUSTER_TEXT_SIZE];
+
+        if (atomic_exchange(&core->inherited.shared->forced_releases, 0) == 0)
+                return;
+        for (size_t i = 0; i < shared->ownership_count; i++) {
+                int index = core_group_index(core->config, shared->ownership[i].group);
+                if (index < 0 || shared->ownership[i].state != OWNERSHIP_STOPPING)
+                        continue;
+                const struct config_group *g = &core->config->group[index];
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count;
+                     r++) {
+                        if (r->stopped || (r->kind != RESOURCE_PROCESS && r->kind != RESOURCE_SCRIPT &&
+                                           r->kind != RESOURCE_OCF))
+                                continue;
+                        text_format(
+                                text, sizeof(text),
+                                "%s %s: havend has killed any processes of this resource, because haven-core had not stopped them when the lease expired",
+                                config_resource_type_name(r->kind), r->name);
+                        core_log_event(core, "program-killed", CODE_PROGRAM_KILLED, g->name, 0, text);
+                }
+        }
 }
 
 void core_init_cluster(struct core *core)
@@ -343,6 +371,8 @@ void core_init_cluster(struct core *core)
         cluster_init(core->cluster, core->settings, &start, &core->output);
         core_record_added_exclusive_data(core);
         core_restart_times_load(core);
+        core_saved_pauses_load(core);
+        log_programs_killed_by_supervisor(core, &start.shared);
         apply_cluster_output(core);
         if (start.state_valid)
                 core_schedule_state_save(core);

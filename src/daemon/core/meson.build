@@ -1,6 +1,6 @@
 helpers += {'haven-core': {
   'sources': [revision_h, files('core.c', 'dispatch.c', 'event_log.c', 'lookup.c', 'loop_latency.c', 'realtime_limit.c', 'state.c',
-                                'web_server.c', 'config/admin.c', 'config/confirm.c',
+                                'saved_pauses.c', 'web_server.c', 'config/admin.c', 'config/confirm.c',
                                 'config/loader.c', 'config/reload.c', 'config/saved_config.c',
                                 'config/settings.c', 'control/command.c',
                                 'control/control_socket.c', 'control/database.c', 'control/detach.c', 'control/drill.c',

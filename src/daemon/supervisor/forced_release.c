@@ -14,7 +14,9 @@
 #include "net/address/lease_gate/gate.h"
 #include "net/address/orphans.h"
 #include "net/address/remove.h"
+#include "state/paths.h"
 
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,6 +36,8 @@
 /* Maximum extra time that haven-core gets to freeze the groups if the lease expired while the whole machine
  * was paused. */
 #define GRACE_AFTER_MACHINE_PAUSE span_ms(100)
+/* If the supervisor finds an expired lease only this late, the machine has been paused. */
+#define MACHINE_PAUSE_MIN span_ms(500)
 
 /* Removes from the kernel the virtual IPs that shared memory marks as being released. If `all` is true, also
  * removes those that are still marked as held. Adds the number of removed addresses to *removed. Returns the
@@ -182,6 +186,15 @@ static instant get_release_deadline(struct supervisor *s, instant lease_end, ins
         return s->extended_until;
 }
 
+/* The killed haven-core could not record this pause. See daemon/core/saved_pauses.h. */
+static void save_pause(const struct supervisor *s, instant end, span length)
+{
+        auto_fclose FILE *file = fopen(PATH_FORMAT("%s/%s", s->options.run_dir, PATH_PAUSES), "ae");
+
+        if (file)
+                fprintf(file, "%" PRId64 " %" PRId64 "\n", end.us, length.us);
+}
+
 void supervisor_enforce_lease(struct supervisor *s, instant now)
 {
         struct shared_state *shared = s->shared;
@@ -205,6 +218,8 @@ void supervisor_enforce_lease(struct supervisor *s, instant now)
                          : s->core ? "hung while releasing its resources"
                                    : "exited while releasing its resources");
                 supervisor_force_release(s, why);
+                if (held && span_between(lease_end, now).us >= MACHINE_PAUSE_MIN.us)
+                        save_pause(s, now, span_between(lease_end, now));
         } else {
                 remove_addresses(shared, false, &removed);
                 if (removed) {

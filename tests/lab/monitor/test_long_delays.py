@@ -2,6 +2,7 @@
 import os
 import signal
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -205,6 +206,29 @@ def test_repeated_pauses_are_a_problem_for_24_hours(cluster):
         ends.append(now())
         sleep(40)
     check_changes(lambda: not problems(c["beta"].status(), "node-paused-repeatedly"), ends[0], 86400)
+
+
+def test_pauses_are_remembered_when_they_restart_haven_core(cluster):
+    """The supervisor continues first, and finds that haven-core has not released the group."""
+    web = group_text("web", ["alpha"], "10.77.0.111", first='process app { command = "/usr/bin/sleep 1d" }')
+    c = start(cluster(nodes=1, arbiter="none", groups=[web]))
+    alpha, path = c.machine("alpha"), Path(c["alpha"].run_dir, "pauses")
+    for count in 1, 2, 3:
+        sleep(60)
+        assert not is_listed(c, "node-paused-repeatedly")
+        core, stopped = alpha.pids("haven-core"), alpha.processes()
+        alpha.kill(stopped, signal.SIGSTOP)
+        sleep(5)
+        alpha.kill([pid for pid in stopped if pid not in core], signal.SIGCONT)
+        sleep(5)
+        c.wait_group("web", "alpha")
+        assert alpha.pids("haven-core") != core
+        assert c["alpha"].haven("events", "--json", "-n", "1000").stdout.count('"kind":"program-killed"') == count
+    wait_problem(c, "node-paused-repeatedly")
+    ends = [line.split()[0] for line in path.read_text().splitlines()]
+    path.write_text("damaged\n-1 -1\n%s 2000000\n%s 7000000\n%s 3000000\n" % tuple(ends))  # the recorded format
+    c["alpha"].haven("restart")
+    assert wait_problem(c, "node-paused-repeatedly")["cause"].endswith("took 7 s")
 
 
 def test_fence_plugin_for_tests_is_reported(cluster):
