@@ -2,7 +2,8 @@
 
 A step is {"do": FAULT or COMMAND, "id", "on", "group", "variant", "wait"}, {"end": ID, "wait"} or {"calm": true}. `on` is relative to the
 node that serves the group at that moment. `wait` is a number of seconds, or "judge" to wait until the clients are served.
-A scenario with `simulated` runs on the simulated clock, and ends with `quiet` seconds in which nothing may happen."""
+A scenario with `simulated` runs on the simulated clock, and ends with `quiet` seconds in which nothing may happen. With `pager`,
+it has an unreliable receiver of notifications, and a step can have `lasts`, a further wait in seconds."""
 import copy
 import itertools
 import random
@@ -32,6 +33,7 @@ SIMULATED_SETTINGS = {**SETTINGS, "arbiter": ["witness", "none", "ping", "disk",
 SIMULATED_WORKLOADS = ["everywhere", "process", "warm"]
 QUIET_TIME = 7200
 WAITS = [0, 0.3, 1, 4, 12, "judge", "judge", "judge", "judge"]
+LONG_WAITS = [75] * 7 + [930]  # For the notification of an outage, and of lost redundancy.
 
 
 def is_strong(s):
@@ -90,13 +92,16 @@ def generate(seed, simulated=False):
     settings, workloads = (SIMULATED_SETTINGS, SIMULATED_WORKLOADS) if simulated else (SETTINGS, sorted(WORKLOADS.keys() - {"mysql"}))
     while True:
         s = {name: chance.choice(values) for name, values in settings.items()}
-        s.update({"simulated": True, "quiet": QUIET_TIME} if simulated else {})
+        s.update({"simulated": True, "quiet": QUIET_TIME, "pager": True} if simulated else {})
         s["arbiter"] = s["arbiter"] if s["nodes"] % 2 == 0 else "none"
         s["workloads"] = chance.sample(workloads, chance.choice([1, 1, 2, 2, 3]))
         # MySQL and MariaDB share their port and their option file, so they take turns.
         s["workloads"] = ["mysql" if name == "mariadb" and seed % 2 and s["family"] == 4 else name for name in s["workloads"]]
         if is_valid(s):
-            return {"seed": seed, **s, "history": generate_history(chance, s)}
+            history = generate_history(chance, s)
+            if simulated:
+                chance.choice([step for step in history if "do" in step])["lasts"] = chance.choice(LONG_WAITS)
+            return {"seed": seed, **s, "history": history}
 
 
 def choices(s):

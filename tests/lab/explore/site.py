@@ -16,6 +16,7 @@ from lab.tools import run
 from lab.witness import Witness
 
 from .client import Client
+from .paging import Paging
 from .plain import PlainNodes
 from .workloads import APP, BACKEND_PORTS, WORKLOADS, endpoint
 
@@ -74,6 +75,7 @@ class Site:
         self.arbiter = {"witness": Witness, "etcd": Etcd, "fence": Switch}.get(s["arbiter"], lambda lab: None)(lab)
         self.workloads = [WORKLOADS[name](self, self.virtual_ip(i)) for i, name in enumerate(s["workloads"])]
         self.clients = {}
+        self.paging = Paging(self) if s.get("pager") and not product else None
         self.c.reconfigure(self.compose())
 
     def note(self, text):
@@ -106,7 +108,8 @@ class Site:
 
     def alert_text(self):
         """Earlier releases do not know the value `incidents`."""
-        return 'alert exec { command = "%s/notify"%s }\n' % (self.shared, "" if self.product else "  on = incidents")
+        return 'alert exec { command = "%s/notify"%s }\n%s' % (self.shared, "" if self.product else "  on = incidents",
+                                                               self.paging.pager.section if self.paging else "")
 
     def group_text(self, index, workload):
         s, is_in_cloud = self.s, self.cloud and index == 0
@@ -245,6 +248,7 @@ class Site:
     def story(self):
         """The configuration, a timeline of the faults, the outages and haven's logs, and the last status."""
         lines, midnight = list(self.timeline), from_wall(time.time() // 86400 * 86400)
+        lines += self.paging.timeline() if self.paging else []
         for workload, client in self.clients.items():
             lines += [(begin, "CLIENT of %s: not served for %.1f s" % (workload.name, end - begin)) for begin, end in client.outages()]
         for name, node in self.nodes.items():

@@ -18,6 +18,7 @@ from explore.site import Site
 from explore.trial import AFTERMATH_TIME, REDUNDANCY_TIME, run_scenario
 from explore.workloads import Mirror, Process
 from lab import sleep
+from lab.alerts import Pager
 from lab.ask import Claim
 
 CASES = sorted(glob.glob(os.path.join(os.path.dirname(__file__), "cases", "*.json")))
@@ -156,7 +157,28 @@ def crash_in_the_quiet_time(monkeypatch):
     monkeypatch.setattr(Client, "slow_down", plant)
 
 
+def pager_only_for_flapping(monkeypatch):
+    text = Site.alert_text
+    monkeypatch.setattr(Site, "alert_text", lambda site: text(site).replace("webhook {", "webhook { on = {flapping, resolved}"))
+
+
+def check_that_always_fails(monkeypatch):
+    """The check fails while the clients are served."""
+    monkeypatch.setattr(Process, "check", lambda workload, settings: "check file { path = /run/missing }")
+    monkeypatch.setattr("explore.trial.Trial.is_acceptable", lambda trial, status: trial.site.paging.pager.open())
+
+
+def pager_that_forgets_resolutions(monkeypatch):
+    accepted = Pager.accepted
+    monkeypatch.setattr(Pager, "accepted", lambda pager: [r for r in accepted(pager) if r["action"] != "resolve"])
+    monkeypatch.setattr("explore.trial.CLOSING_TIME", 60)
+
+
+PAGED = {"simulated": True, "pager": True, "timing": "profile = wan"}
 BROKEN = [
+    ("alerts", pager_only_for_flapping, plain_scenario("process", ("cannot-start", "all", "crashed", 75), **PAGED), "not been served"),
+    ("alerts", check_that_always_fails, plain_scenario("process", check="default", **PAGED), "no request had failed"),
+    ("alerts", pager_that_forgets_resolutions, plain_scenario("process", POWER_CUT, **PAGED), "stay open"),
     ("quiet", crash_in_the_quiet_time, plain_scenario("process", simulated=True, quiet=200, timing="profile = wan"), "a notification"),
     ("safety", asynchronous_commits, plain_scenario("postgresql", POWER_CUT), "are lost"),
     ("safety", commits_that_do_not_wait, plain_scenario("mariadb", POWER_CUT), "are lost"),

@@ -1,4 +1,4 @@
-"""Runs one scenario, and judges it by its properties: safety, availability, recovery, truth, planned operations, no harm, and quiet."""
+"""Runs one scenario, and judges it by the properties that README.md lists."""
 import itertools
 import os
 import re
@@ -10,6 +10,7 @@ from lab.simulated import SimulatedLab
 
 from .expectation import Expectation
 from .faults import ACTIONS
+from .paging import CLOSING_TIME, RETRY_TIME
 from .site import Site
 
 RECOVERY_TIME = 60
@@ -100,6 +101,8 @@ class Trial:
             since = max(client.last_served(), self.critical_at)
             if client.acks and now() - since - min(self.site.lab.late.between(since, now()), 15) > TRUTH_TIME + 4:
                 self.fail("truth", [workload], "not served for %d s, but health is %s" % (now() - since, " or ".join(health)))
+        if self.site.paging and (silence := self.site.paging.find_silence(statuses, is_excused)):
+            raise Violation("alerts", silence)
 
     def check_healthy_cluster_survives(self):
         """If health is OK, a power cut of the active node ends in a working service. A fault must be 60 s old."""
@@ -110,6 +113,26 @@ class Trial:
         self.end(-1)
         self.recover()
         self.check_all_writes()
+
+    # alerts
+
+    def repair_pager(self):
+        paging = self.site.paging
+        paging.repair()
+        if not self.wait(lambda: not paging.is_retrying(self.site.statuses()), RETRY_TIME + RECOVERY_TIME):
+            raise Violation("alerts", "notifications are not delivered although the pager works")
+
+    def check_incidents(self):
+        """No outage was announced while clients were served, and no incident is open without a problem."""
+        paging = self.site.paging
+
+        def are_closed():
+            return len(paging.pager.open()) <= max(len(status["problems"]) for status in self.site.statuses().values())
+
+        if alarm := paging.find_false_alarm():
+            raise Violation("alerts", alarm)
+        if not self.wait(are_closed, CLOSING_TIME):
+            raise Violation("alerts", "incidents stay open: " + ", ".join(paging.pager.open()))
 
     # availability
 
@@ -229,6 +252,8 @@ class Trial:
 
     def calm_down(self):
         self.recover()
+        if self.site.paging:
+            self.repair_pager()
         if not self.wait(self.is_healthy, REDUNDANCY_TIME):
             codes = {p["code"] for status in self.site.statuses().values() for p in status["problems"] + status["unconfirmed"]}
             raise Violation("recovery", "the cluster does not become healthy again: " + ", ".join(sorted(codes)))
@@ -339,6 +364,8 @@ class Trial:
         site.active[step["id"]] = action
         self.actions.append(action)
         self.expect.record(action)
+        if site.paging and not action.is_work and step["id"] >= 0:
+            site.paging.disturb()
         self.began_at = now()
         action.begin()
         self.changed_at = now()
@@ -382,6 +409,7 @@ class Trial:
                 self.check_no_harm(action, began)
                 if was_ok and action.is_work:
                     self.check_nobody_is_notified(action, notified)
+            self.pause(step.get("lasts", 0))
             self.check_safety()
             if step["wait"] == "judge" and self.ok_since and self.site.actions("cannot-start", "disk-full", "disk-failure", "arbiter-down"):
                 self.check_fault_is_seen()
@@ -389,6 +417,9 @@ class Trial:
         if self.ok_since:
             self.check_healthy_cluster_survives()
         self.check_safety()
+        if self.site.paging:
+            self.calm_down()
+            self.check_incidents()
         if self.s.get("quiet"):
             self.stay_quiet(self.s["quiet"])
         self.site.c.check_end()

@@ -1,7 +1,5 @@
 """Every outage reaches a receiver that is busy, broken or throttling, and every key at a pager ends."""
 import base64
-import json
-import os
 import random
 import sys
 from pathlib import Path
@@ -9,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from lab import now, sleep, wait_for
+from lab.alerts import Pager
 from lab.clock import from_wall, run_process
 from lab.files import program
 from lab.haven import group_text
@@ -19,22 +18,6 @@ pytestmark = pytest.mark.simulated
 PAIR = ["alpha", "beta"]
 SLOW_HEARTBEAT = {"heartbeat": "5s", "dead": "20s"}  # Every heartbeat costs processor time.
 PASS = 5.1  # With that heartbeat, an idle haven-core examines its problems only this often.
-BODY = '{"action": "{{action}}", "key": "{{incident}}", "severity": "{{severity}}", "type": "{{alert}}", "subject": "{{subject}}"}'
-# The file "reply" has the status, and optionally the value of Retry-After.
-PAGER = """
-import http.server, json, socketserver, sys, time
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        status, *wait = open(sys.argv[1] + "/reply").read().split()
-        with open(sys.argv[1] + "/requests", "a") as log:
-            print(json.dumps({**request, "status": int(status), "at": time.time()}), file=log)
-        self.send_response(int(status))
-        for value in wait:
-            self.send_header("Retry-After", value)
-        self.end_headers()
-socketserver.ThreadingTCPServer(("", 8000), Handler).serve_forever(None)
-"""
 # The file "reply" has the reply to a login.
 SUBMISSION = """
 import socketserver, ssl, sys, time
@@ -61,33 +44,6 @@ stop) test ! -e /run/stuck && rm -f /run/up;;
 status) test -e /run/up || exit 3;;
 esac
 """
-
-
-class Pager:
-    """A service that tracks incidents by their keys."""
-
-    def __init__(self, lab, settings=""):
-        self.machine = lab.add_client("pager")
-        self.reply("202")
-        self.machine.serve("pager", sys.executable, "-Ic", PAGER, self.machine.directory)
-        self.section = "alert webhook { url = http://%s:8000/  body = '%s'  %s }\n" % (self.machine.address["front"], BODY, settings)
-
-    def reply(self, text):
-        Path(self.machine.directory, "reply").write_text(text, encoding="ascii")
-
-    def requests(self):
-        return [json.loads(line) for line in lines(os.path.join(self.machine.directory, "requests"))]
-
-    def accepted(self):
-        return [r for r in self.requests() if r["status"] == 202]
-
-    def open(self):
-        """The open incidents, as "SEVERITY TYPE SUBJECT"."""
-        latest = {r["key"]: r for r in self.accepted()}
-        return sorted("%(severity)s %(type)s %(subject)s" % r for r in latest.values() if r["action"] != "resolve")
-
-    def wait_open(self, incident, timeout):
-        wait_for(lambda: incident in self.open(), timeout, lambda: "%s: %s" % (incident, self.open()))
 
 
 def start(lab, cluster, extra, **more):
