@@ -55,7 +55,10 @@ class Paging:
             if (request["action"], request["severity"], request["type"]) != ("trigger", "critical", "down"):
                 continue
             at, client = from_wall(datetime.datetime.fromisoformat(request["time"]).timestamp()), clients.get(request["subject"])
-            if client and not any(begin < at + 1 and end > at - ANNOUNCEMENT_TIME for begin, end, _ in client.failures):
+            if not client or not client.acks:
+                continue
+            since = max(at - ANNOUNCEMENT_TIME, client.acks[0][0])
+            if not any(begin < at + 1 and end > since for begin, end, _ in client.failures):
                 return "an outage of %s was announced at %.0f s, but no request had failed" % (request["subject"], at - self.site.began)
         return None
 
