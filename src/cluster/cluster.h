@@ -252,6 +252,7 @@ struct cluster_event {
         /* CLUSTER_EV_REPLICA_STATE: the revision of the instructions under which the replica is settled (struct
          * replica_report); 0 if it is not. */
         uint32_t settled_revision;
+        bool is_new_copy;                       /* CLUSTER_EV_REPLICA_STATE: see struct replica_report */
         struct primary_report primary_report;   /* for CLUSTER_EV_PRIMARY_REPORT */
         struct verification_masks verification; /* for CLUSTER_EV_VERIFICATION */
         const char *text;                       /* explanation for operators; may be NULL */

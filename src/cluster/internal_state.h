@@ -148,6 +148,7 @@ struct group_replication {
         enum replica_data_state state;
         uint64_t position;
         uint32_t settled_revision; /* from the last CLUSTER_EV_REPLICA_STATE */
+        bool is_new;               /* likewise */
         /* This node has seen itself outside the synchronous set. If it is in the set later, it must have
          * joined with its present data, which may then be marked as up to date. */
         bool was_out_of_sync;

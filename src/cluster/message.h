@@ -111,6 +111,8 @@ struct replica_report {
          * rule K14). A member of the synchronous set has stopped replicating and is at its final position. Any
          * other node is replicating from a member. */
         bool settled;
+        /* The copy is blank, and nothing on the node shows that data is missing from it (replication rule K16). */
+        bool is_new;
         /* The node that owns the group under `epoch` requests that the nodes in `requested` become the
          * synchronous set. It repeats the request until the set is committed, or until a request with a
          * higher `serial` replaces it. */

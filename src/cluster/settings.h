@@ -55,6 +55,8 @@ struct cluster_group {
         bool replicated;
         /* When two copies connect, they choose the direction of the resynchronization themselves. */
         bool resyncs_on_connect;
+        /* New copies start from ordinary files, on which the group can run meanwhile (replication rule K16). */
+        bool adopts_files;
         uint8_t sync_replicas_max; /* maximum number of synchronous replicas; 0: no limit */
         char position_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
         /* Mask of the asynchronous replicas, for which the primary's commits never wait (replication rule

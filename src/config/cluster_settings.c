@@ -15,6 +15,7 @@ static void fill_replication_settings(const struct config *c, const struct confi
                 return;
         to->replicated = true;
         to->resyncs_on_connect = resource_kind_uses_drbd(copy->kind);
+        to->adopts_files = copy->kind == RESOURCE_VOLUME;
         /* MariaDB and MySQL get at most one synchronous replica, because their semi-synchronous replication waits for
          * only one acknowledgement. 0 means no limit. */
         to->sync_replicas_max = resource_kind_is_semisync(copy->kind) ? 1 : 0;

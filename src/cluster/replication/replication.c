@@ -100,7 +100,9 @@ static bool apply_committed_sync_set(struct cluster *c, uint8_t g)
          * would ignore it. */
         if (a->serial > k->request.serial) {
                 k->request.serial = a->serial;
-                request_sync_set(c, g, k->request.requested);
+                /* A request from before the choice of new data is about the former data (replication rule K16). */
+                if (!c->settings->group[g].adopts_files || a->initial_data == INITIAL_DATA_MARKED)
+                        request_sync_set(c, g, k->request.requested);
         }
         if (a->serial != k->request.serial)
                 return false;
@@ -474,7 +476,9 @@ void replication_handle_event(struct cluster *c, const struct cluster_event *eve
                 on_primary_report(c, event);
                 return;
         }
-        c->changed |= k->state != event->replica_state || k->settled_revision != event->settled_revision;
+        c->changed |= k->state != event->replica_state || k->settled_revision != event->settled_revision ||
+                      k->is_new != event->is_new_copy;
+        k->is_new = event->is_new_copy;
         k->settled_revision = event->settled_revision;
         k->state = event->replica_state;
         k->position = event->position;
@@ -487,6 +491,7 @@ struct replica_report replication_build_report(const struct cluster *c, uint8_t 
         const struct group_replication *k = &c->replication[g];
         struct replica_report s = {.group = c->settings->group[g].id,
                                    .state = k->state,
+                                   .is_new = k->is_new,
                                    .position = k->position,
                                    .settled = replication_is_settled(c, g),
                                    .primary_exited = c->ownership[g].primary_exited};

@@ -31,12 +31,22 @@ bool replication_is_running_primary(const struct cluster *c, uint8_t g, const st
                 remedy_holding_node(c, g) == node);
 }
 
+/* Returns whether the node can only be serving ordinary files, because it has no copy yet (replication rule K16). */
+static bool awaits_first_copy(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        enum replica_data_state state = replication_node_report(c, node, g).state;
+
+        return c->settings->group[g].adopts_files && state != REPLICA_DATA_MARKED &&
+               state != REPLICA_DATA_STALE;
+}
+
 /* Returns whether the node is the running owner, and may keep the group regardless of what it reports about
  * its data. This is needed because a restarted haven-core adopts a running primary before it has examined the
  * data. */
 static bool may_keep_group(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
-        return a && a->owner == node && (a->sync_set == 0 || a->sync_set & node_bit(node)) &&
+        return a && a->owner == node &&
+               (a->sync_set == 0 || a->sync_set & node_bit(node) || awaits_first_copy(c, g, node)) &&
                peer_holds_epoch(c, node, g, a->epoch) &&
                (cluster_group_report(c, node, g).state <= OWNERSHIP_STARTED ||
                 remedy_holding_node(c, g) == node);
@@ -185,6 +195,27 @@ static void choose_initial_data(struct cluster *c, uint8_t g, const struct assig
                 choose_authoritative_copy(c, g, node, with ? INITIAL_DATA_CHOSEN : INITIAL_DATA_EMPTY);
 }
 
+/* Returns whether the entry `a` describes data that new copies have replaced (replication rule K16). */
+static bool describes_former_data(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        uint64_t with = 0;
+
+        for (uint64_t left = group_node_mask(c, g); left; left &= left - 1) {
+                uint8_t node = (uint8_t)__builtin_ctzll(left);
+                struct replica_report report = replication_node_report(c, node, g);
+                if (!report.is_new ||
+                    (!is_self(c, node) && !version_equal(c->peer[node].status.newest, c->committed.version)))
+                        return false;
+                with |= report.state == REPLICA_DATA_NONE ? 0 : node_bit(node);
+        }
+        if (a->initial_data == INITIAL_DATA_MARKED)
+                return true;
+        /* A choice stands while the chosen node might be carrying it out, and while it would be repeated. */
+        if (a->owner != NODE_NONE && a->sync_set & node_bit(a->owner))
+                return false;
+        return with ? a->sync_set != with : a->initial_data != INITIAL_DATA_EMPTY;
+}
+
 static void change_sync_set(struct cluster *c, uint8_t g, uint64_t set, uint32_t serial)
 {
         struct assignment *a = edit_assignment(c, g);
@@ -291,7 +322,8 @@ void replication_update_as_leader(struct cluster *c)
                 const struct assignment *a = group_assignment(c, g);
                 if (!is_replicated(c, g) || !a || !replication_is_supported(c))
                         continue;
-                if (a->sync_set == 0 && a->serial == 0 && !maintenance_is_suspended(c, g))
+                bool needs_choice = (a->sync_set == 0 && a->serial == 0) || describes_former_data(c, g, a);
+                if (needs_choice && !maintenance_is_suspended(c, g))
                         choose_initial_data(c, g, a);
                 else if (a->sync_set == 0)
                         restore_sync_set(c, g, a);

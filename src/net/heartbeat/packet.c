@@ -27,6 +27,7 @@ enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS_
 
 /* Flags in the upper four bits of the state byte in SECTION_REPLICA_REPORTS. */
 enum {
+        REPLICA_FLAG_NEW = 1U << 4,
         REPLICA_FLAG_SETTLED = 1U << 5,
         REPLICA_FLAG_PRIMARY_EXITED = 1U << 6,
         /* The fields `requested`, `serial` and `epoch` of struct replica_report follow. */
@@ -458,6 +459,7 @@ static void encode_replica_reports(struct writer *w, const struct message *m)
                 const struct replica_report *k = &m->replica[i];
                 unsigned state = (unsigned)k->state;
                 state |= k->primary_exited ? REPLICA_FLAG_PRIMARY_EXITED : 0U;
+                state |= k->is_new ? REPLICA_FLAG_NEW : 0U;
                 state |= k->settled ? REPLICA_FLAG_SETTLED : 0U;
                 state |= k->requested ? REPLICA_FLAG_HAS_REQUEST : 0U;
                 writer_put_u32(w, k->group);
@@ -709,6 +711,7 @@ static void decode_replica_reports(struct reader *r, struct message *m, bool *go
                 uint8_t state = reader_get_u8(r);
                 k->state = state & 0x0f;
                 k->primary_exited = (state & REPLICA_FLAG_PRIMARY_EXITED) != 0;
+                k->is_new = (state & REPLICA_FLAG_NEW) != 0;
                 k->settled = (state & REPLICA_FLAG_SETTLED) != 0;
                 k->position = reader_get_u64(r);
                 *good = k->state < REPLICA_DATA_STATE_COUNT;

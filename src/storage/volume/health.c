@@ -13,6 +13,7 @@
 #include <poll.h>
 #include <sys/param.h>
 #include <sys/statvfs.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define OPEN_DIRECTORIES_MAX 32
@@ -51,11 +52,14 @@ static struct usage measure(const char *path)
 void health_measure_paths(const struct volume *v)
 {
         uint64_t bytes = 0;
+        unsigned placeholders = 0;
 
         for (char *const *path = v->paths; *path; path++) {
                 const struct usage u = measure(*path);
                 bytes += u.files > 0 ? u.bytes + u.entries * BYTES_PER_ENTRY : 0;
+                placeholders += lgetxattr(*path, PLACEHOLDER_ATTRIBUTE, NULL, 0) != -1;
         }
+        volume_print_fact("placeholders", "%u", placeholders);
         volume_print_fact("data", "%" PRIu64, bytes);
 }
 

@@ -69,7 +69,7 @@ void catalog_follow(const struct volume *v, const char *held);
 
 /* --- health.c --- */
 
-/* Prints how much data the paths have on this node's own disks. */
+/* Prints how much data the paths have on this node's own disks, and how many of them are placeholders. */
 void health_measure_paths(const struct volume *v);
 /* Exits unless the directory `from` can be copied to `to` without filling that file system, which services use. */
 void health_require_room(const char *path, int from, int to);

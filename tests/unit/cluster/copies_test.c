@@ -237,6 +237,75 @@ static void replica_follows_only_a_saved_document(void **state)
         bench_free(b);
 }
 
+/* --- K16 --- */
+
+static void alpha_reports(struct play *p, enum replica_data_state state, bool is_new)
+{
+        step(p->b, (struct cluster_event){
+                           .type = CLUSTER_EV_REPLICA_STATE, .replica_state = state, .is_new_copy = is_new});
+        rounds(p, 10);
+}
+
+static void replace_data_with_volume(struct play *p)
+{
+        p->b->settings.group[0].adopts_files = true;
+        bench_take_settings(p->b);
+        for (int i = BETA; i <= GAMMA; i++)
+                p->copy[i] = (struct replica_report){.group = text_hash("web")};
+        alpha_reports(p, REPLICA_DATA_UNKNOWN, false);
+}
+
+static void report_new_copies(struct play *p, uint8_t node_with_files)
+{
+        for (int i = BETA; i <= GAMMA; i++) {
+                p->copy[i].state = i == node_with_files ? REPLICA_DATA_UNMARKED : REPLICA_DATA_NONE;
+                p->copy[i].is_new = true;
+        }
+        alpha_reports(p, node_with_files == ALPHA ? REPLICA_DATA_UNMARKED : REPLICA_DATA_NONE, true);
+}
+
+static void new_volume_is_chosen_once_all_copies_are_new(void **state)
+{
+        struct play p = beta_owns();
+
+        p.hold[BETA] = (struct group_report){.group = text_hash("web"), .sealed = web(&p)->epoch};
+        replace_data_with_volume(&p);
+        p.copy[BETA].state = REPLICA_DATA_NONE;
+        p.copy[GAMMA].state = REPLICA_DATA_NONE;
+        p.copy[GAMMA].is_new = true;
+        alpha_reports(&p, REPLICA_DATA_UNMARKED, true);
+        assert_int_equal(web(&p)->sync_set, 1U << BETA);
+        assert_int_equal(web(&p)->owner, NODE_NONE);
+
+        uint32_t serial = web(&p)->serial;
+        report_new_copies(&p, ALPHA);
+        assert_int_equal(web(&p)->sync_set, 1U << ALPHA);
+        assert_int_equal(web(&p)->owner, ALPHA);
+        assert_int_equal(web(&p)->serial, serial + 1);
+        bench_free(p.b);
+}
+
+static void owner_does_not_request_the_set_of_former_data(void **state)
+{
+        struct play p = alpha_owns();
+        struct epoch epoch = web(&p)->epoch;
+
+        p.copy[BETA].state = REPLICA_DATA_MARKED;
+        for (int i = 0; i < 3; i++)
+                engine_says(&p, (struct primary_report){cluster_replication_instructions(p.b->c, 0).revision,
+                                                        .awaited = 1U << BETA, .caught_up = 1U << BETA,
+                                                        .responsive = 1U << BETA});
+        assert_int_equal(web(&p)->sync_set, 1U << ALPHA | 1U << BETA);
+        engine_says(&p, (struct primary_report){0});
+        replace_data_with_volume(&p);
+        report_new_copies(&p, ALPHA);
+        assert_int_equal(web(&p)->sync_set, 1U << ALPHA);
+        assert_int_equal(web(&p)->initial_data, INITIAL_DATA_CHOSEN);
+        assert_int_equal(cluster_replication_instructions(p.b->c, 0).wait, 0);
+        assert_true(epoch_equal(web(&p)->epoch, epoch));
+        bench_free(p.b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -245,6 +314,8 @@ int main(void)
                 cmocka_unit_test(outdated_report_makes_no_replica_synchronous),
                 cmocka_unit_test(new_core_uses_a_new_request_number),
                 cmocka_unit_test(replica_follows_only_a_saved_document),
+                cmocka_unit_test(new_volume_is_chosen_once_all_copies_are_new),
+                cmocka_unit_test(owner_does_not_request_the_set_of_former_data),
         };
 
         return cmocka_run_group_tests_name("copies", tests, NULL, NULL);

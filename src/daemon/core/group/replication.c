@@ -116,6 +116,7 @@ void core_replication_on_report(struct core *core, int group)
                             &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
                                                     .group = (uint8_t)group,
                                                     .replica_state = states[v->status.data],
+                                                    .is_new_copy = v->is_new,
                                                     .position = v->status.position,
                                                     .settled_revision = v->status.settled ? v->revision : 0,
                                                     .text = v->status.text});

@@ -17,6 +17,7 @@ struct replica_view {
          * received when it sent the report `status`. */
         uint32_t revision;
         bool unresponsive; /* The server is suspected of hanging. */
+        bool is_new;       /* See struct replica_report. */
         /* The supervisor of haven-data, or NULL if this node has no copy of the data. */
         struct data_helper *helper;
         /* The latest report from haven-data. Its node numbers, and the bits of its node masks, are indices

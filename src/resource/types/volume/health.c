@@ -98,10 +98,9 @@ void volume_report_problems(struct resource *r, const struct problem_sink *to)
                 problem_set_remedy(
                         problem_raise(
                                 to, &problem_volume_failing,
-                                "the volume is empty on both nodes, but the group has had replicated data"),
-                        "to start from this node's own files, run 'haven stop %s', 'haven start %s' and 'haven move %s %s --accept-loss'",
-                        r->group, r->group, r->group,
-                        r->context->setup.config->node[r->context->setup.self].name);
+                                "the files were moved into a volume whose backing store is missing on both nodes"),
+                        "restore it, or to start from this node's own files, run 'haven move %s %s --accept-loss'",
+                        r->group, r->context->setup.config->node[r->context->setup.self].name);
         if (describe_preparation(v))
                 problem_raise(to, &problem_volume_incomplete, "%s", describe_preparation(v));
         for (size_t i = 0; i < VOLUME_FINDINGS; i++)

@@ -99,17 +99,23 @@ uint64_t volume_choose_size(const struct volume_resource *v)
 
 /* While both backing stores are empty, the node whose files are to be copied reports that it has the data. The cluster
  * then chooses that node, as it does for a database. */
-static enum data_replica_state classify_empty_store(const struct volume_resource *v)
+static void classify_empty_store(struct volume_resource *v)
 {
         const struct config_group *g = resource_find_group(&v->r);
 
         if (v->peer.content == CONTENT_PRESENT)
-                return DATA_REPLICA_EMPTY;
+                return;
         if (!g || v->peer.content == CONTENT_UNKNOWN || v->own.rank == RANK_UNKNOWN ||
-            v->peer.rank == RANK_UNKNOWN)
-                return v->instructions.serial == 0 ? DATA_REPLICA_UNKNOWN : DATA_REPLICA_EMPTY;
+            v->peer.rank == RANK_UNKNOWN) {
+                v->view.status.data = v->instructions.serial == 0 ? DATA_REPLICA_UNKNOWN : DATA_REPLICA_EMPTY;
+                return;
+        }
         bool wins = v->own.rank > v->peer.rank || (v->own.rank == v->peer.rank && g->node[0] != v->peer_node);
-        return wins && v->own.rank > RANK_NO_FILES ? DATA_REPLICA_UNVERIFIED : DATA_REPLICA_EMPTY;
+        if (wins && v->own.rank > RANK_NO_FILES)
+                v->view.status.data = DATA_REPLICA_UNVERIFIED;
+        /* A placeholder shows that the files are in a volume whose backing stores are missing. */
+        v->view.is_new =
+                !v->has_placeholders || v->own.rank == RANK_RUNS || (!wins && v->peer.rank > RANK_NO_FILES);
 }
 
 void volume_update_view(struct volume_resource *v)
@@ -121,7 +127,8 @@ void volume_update_view(struct volume_resource *v)
                          : is->data == DATA_REPLICA_EMPTY ? CONTENT_NONE
                                                           : CONTENT_PRESENT;
         if (is->data == DATA_REPLICA_EMPTY)
-                is->data = classify_empty_store(v);
+                classify_empty_store(v);
+        v->is_measured &= v->own.content != CONTENT_PRESENT;
         /* An equal copy of a volume that does not have the files yet must not become synchronous. */
         if (!(v->instructions.sync_set >> v->peer_node & 1) &&
             (!v->own.is_mounted || (v->own.incoming > 0 && !v->own.paths[0])))

@@ -56,7 +56,8 @@ static void end_pause(struct volume_resource *v)
 bool volume_awaits_choice(const struct volume_resource *v)
 {
         return v->instructions.serial != 0 && v->instructions.initial_data == INITIAL_DATA_MARKED &&
-               v->own.content == CONTENT_NONE && v->peer.content == CONTENT_NONE;
+               v->own.content == CONTENT_NONE && v->peer.content == CONTENT_NONE && v->has_placeholders &&
+               !v->view.is_new;
 }
 
 /* A volume that has joined a running group waits for the cluster's choice, because a refused promotion stops the group. */
@@ -145,7 +146,10 @@ static void on_flush_ended(struct volume_resource *v, int status, const char *ou
 
 bool volume_awaits_confirmation(const struct volume_resource *v)
 {
-        return access(PATH_FORMAT("%s/" PATH_APPLY_DEADLINE, v->r.context->setup.run_dir), F_OK) == 0;
+        const char *run_dir = v->r.context->setup.run_dir;
+
+        return access(PATH_FORMAT("%s/" PATH_APPLY_DEADLINE, run_dir), F_OK) == 0 ||
+               access(PATH_FORMAT("%s/" PATH_ROLLBACK_CONFIG, run_dir), F_OK) == 0;
 }
 
 static void record_transfer_result(struct volume_resource *v, span retry_delay)

@@ -117,6 +117,7 @@ static void on_measured(struct volume_resource *v, int status, const char *outpu
 {
         v->is_measured = status == 0;
         v->own.data_bytes = volume_read_number(output, "data", 0);
+        v->has_placeholders = volume_read_number(output, "placeholders", 1) > 0;
 }
 
 static void on_created(struct volume_resource *v, int status, const char *output)

@@ -66,6 +66,7 @@ struct volume_resource {
         bool has_copy, shut_down, users_stopping;
 
         bool lacks_store, is_measured;
+        bool has_placeholders;         /* The measurement has found a path that a volume has held. */
         struct volume_facts own, peer; /* `peer` is all zeros unless the other node is online. */
         int peer_node;
         struct replica_view view;
@@ -115,9 +116,9 @@ void volume_fail(struct volume_resource *v, const char *why);
 /* Records for the next haven-core whether the services run although the volume is not mounted yet. */
 void volume_set_joining(const struct volume_resource *v, bool joining);
 bool volume_is_joining(const struct volume_resource *v);
-/* Returns true while `haven apply --confirm` might undo the configuration. No path is moved until then. */
+/* Returns true while the option --confirm might undo the configuration. No path is moved until then. */
 bool volume_awaits_confirmation(const struct volume_resource *v);
-/* Returns true if the cluster expects data that neither node has, because the group has had other replicated data. */
+/* Returns true if the cluster expects data that neither node has, and the paths show that it has existed. */
 bool volume_awaits_choice(const struct volume_resource *v);
 
 /* --- health.c --- */

@@ -140,9 +140,13 @@ static void replica_reports_are_an_optional_field(void **state)
         assert_int_equal(before_n + 3 + 33 + 13, n);
         assert_memory_equal(body, golden, before_n);
         assert_false(back.replica[0].settled);
+        assert_false(back.replica[0].is_new);
         body[before_n + 3 + 4] |= 0x20; /* a flag that earlier releases ignore */
         assert_refused(packet_decode(body, (size_t)n, &back), PACKET_ACCEPTED);
-        assert_true(back.replica[0].settled);
+        assert_true(back.replica[0].settled && !back.replica[0].is_new);
+        body[before_n + 3 + 4] |= 0x10; /* another one */
+        assert_refused(packet_decode(body, (size_t)n, &back), PACKET_ACCEPTED);
+        assert_true(back.replica[0].is_new);
         assert_int_equal(packet_encode(&back, golden, sizeof(golden)), n);
         assert_memory_equal(body, golden, (size_t)n);
         body[before_n + 3 + 4] = (uint8_t)REPLICA_DATA_STATE_COUNT;
