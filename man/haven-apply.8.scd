@@ -43,8 +43,9 @@ etcd answers this node. If that fails, it restores the previous version, waits f
 runs but fails its check, for example because of a wrong port, counts as failed only after the longest *start-timeout* in its group. A group
 that was down before the change causes no rollback.
 
-The command also waits for added groups to start, for at most 30 seconds or a quarter of the *--confirm* duration. If one has failed, is
-blocked or was refused, the exit status is 1, but the configuration stays in effect.
+The command also waits for added groups to start, for at most 30 seconds, or for as long as a group's volume is being created. With
+*--confirm*, it waits at most a quarter of that duration. If a group has failed, is blocked or was refused, the exit status is 1, but the
+configuration stays in effect.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon
 the change by themselves. *--list* shows the outcome.

@@ -59,8 +59,8 @@ links, holes, ACLs, extended attributes, and the flags *a*, *A*, *d*, *D*, *i* a
 copy. Until the copy is complete, *haven health* reports *volume-incomplete*, and the group runs only on that node. If that node is lost
 while a further path is being added, remove the path from *paths* to run the group without its files.
 
-After *haven apply --confirm*, no path is moved until a minute after *haven confirm*.
-Any other rollback that would remove a volume with data is refused.
+No path is moved while *haven apply* verifies the change that has added the volume. With *--confirm*, none is moved until a minute after
+*haven confirm*. For a new group, *haven apply* waits until the backing stores have been created and the group has started.
 
 If the files do not fit, or a process outside the group writes to them, the services keep using the original directory. haven reports
 *volume-failing*, and tries again. A power cut at any step loses nothing.
@@ -85,7 +85,8 @@ copy remains in *.*_BASENAME_*.haven/returning*, and can be deleted.
 
 haven refuses to remove or rename a volume, or its group, while the volume holds a path. First remove the setting *paths* while both nodes
 are online, and wait until *haven status* shows the volume as *empty*. The backing store remains after the section is removed, and is used
-again if the section returns. haven itself cannot be uninstalled while a volume holds a path, and purging it deletes no backing store.
+again if the section returns; delete it on both nodes to start with a new one. haven itself cannot be uninstalled while a volume holds a
+path, and purging it deletes no backing store.
 
 # FILES
 

@@ -13,6 +13,8 @@ from lab import Lab
 
 pytestmark = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 REDIS, UPLOADS = DATA + "/redis", DATA + "/uploads"
+SLOW_LVM = """#!/bin/sh
+[ $1 != lvrename ] || sleep 35; exec /sbin/lvm "$@\""""
 
 
 def files_group(lab, settings=None, mirror=""):
@@ -126,13 +128,14 @@ def test_the_group_waits_for_a_node_that_fails_while_it_adds_a_path(c):
 @pytest.mark.skipif(not LVM, reason="needs lvm2")
 def test_a_new_group_starts_from_the_node_with_files_on_a_logical_volume(c):
     def configure(settings):
-        c.change(first, group_text("mail", "volume mail { volume-group = vg0  %s }" % settings))
+        return c.change(first, group_text("mail", "volume mail { volume-group = vg0  %s }" % settings))
 
     first, mail = c.text[c.text.index("group files"):], DATA + "/mail"
     for guest in c.machines():
         guest.run("modprobe dm-mod\n" + VOLUMES, timeout=180)
     c.machine("beta").run("mkdir %s; echo letter >%s/inbox" % (mail, mail))
-    configure("paths = %s  size = 32M" % mail)
+    c.machine("alpha").run("cd /usr/local/sbin; echo '%s' >lvm; chmod +x lvm" % SLOW_LVM)
+    assert "group mail is started on beta" in configure("paths = %s  size = 32M" % mail).stdout
     assert c.wait_synchronous("mail")[0] == "beta"
     c.order("move", "mail", "alpha")
     configure("paths = %s  size = 64M" % mail)
@@ -189,13 +192,55 @@ def test_a_volume_can_be_removed_only_when_it_is_empty(c):
     c.order("move", "files", c.standby)
 
 
-def test_a_second_volume_of_a_group_starts_with_the_printed_commands(c):
-    remove_volume(c)
+def delete_stores(c):
     for guest in c.machines():
         guest.run("rm -r %s/haven-data/files.files" % STATE)
+
+
+def test_a_change_is_undone_although_its_volume_is_ready(c):
+    """The check's server never listens, so the verification takes the whole start-timeout."""
+    def other_group(*lines):
+        return group_text("other", 'process idle { command = "/bin/sleep %dd"  start-timeout = 60s }' % (len(lines) + 1), *lines)
+
+    def count_mounts():
+        return len(re.findall(r"EXT4-fs \(drbd\d+\): mounted", c.machine(c.active).run("dmesg").stdout))
+
+    remove_volume(c)
+    delete_stores(c)
+    c.change(files_group(c.lab), other_group())
+    server = c.machine(c.active).run("pidof redis-server").stdout
+    mounts = count_mounts()
+    undone = c.change(files_group(c.lab, "paths = %s  size = 48M" % REDIS), other_group("check tcp { address = 127.0.0.1  port = 9 }"),
+                      check=False)
+    assert "was reverted, and the groups are running again" in undone.stderr, undone.stderr
+    assert count_mounts() > mounts
+    for name in c.nodes:
+        c.wait_command(name, 'test -z "$(losetup)"')
+    assert c.machine(c.active).run("pidof redis-server").stdout == server
+    c.order("stop", "other")
+
+    delete_stores(c)
+    before = c.epochs()["files"]
     set_paths(c, REDIS)
-    remedy = c.wait(lambda: re.search("own files, run [^\"]*", c.haven("health", "--json", check=False).stdout), "health names a remedy")
-    c.rows.wait_more(c.story)
-    for command in re.findall("'haven (.*?)'", remedy.group(0)):
-        c.order(*command.split())
-    assert c.wait_synchronous()[0] == c.active
+    c.wait_command(c.active, "mountpoint " + REDIS)
+    assert c.wait_synchronous()[0] == c.active and c.epochs()["files"] == before
+
+
+def test_a_volume_is_not_created_anew_while_its_stores_are_missing(c):
+    c.order("stop", "files")
+    for name in c.nodes:
+        c[name].stop()
+        c.wait_command(name, 'test -z "$(losetup)"')
+        c.machine(name).run("cd %s/haven-data; mv files.files .away" % STATE)
+    for name in c.nodes:
+        c[name].start()
+    c.wait(lambda: c.haven("start", "files", check=False).returncode == 0, "the cluster accepts the start")
+    c.wait(lambda: "backing store is missing on both nodes" in c.haven("health", check=False).stdout, "health names the cause")
+    assert not c.owner("files")
+    for name in c.nodes:
+        c[name].stop()
+        c.wait_command(name, 'test -z "$(losetup)"')
+        c.machine(name).run("cd %s/haven-data; rm -r files.files; mv .away files.files" % STATE)
+    for name in c.nodes:
+        c[name].start()
+    c.wait_synchronous()

@@ -27,6 +27,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
@@ -406,8 +407,17 @@ static void transfer_paths(const struct volume *v, transfer_fn *out, transfer_fn
         }
 }
 
+static void wait_for_verification(void)
+{
+        const char *path = agent_get_parameter("VOLUME_HOLD");
+        auto_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+        volume_require(fd == -1 ? errno == ENOENT : flock(fd, LOCK_EX) == 0, "lock %s", path);
+}
+
 void catalog_copy(const struct volume *v)
 {
+        wait_for_verification();
         transfer_paths(v, copy_out, copy_in);
 }
 

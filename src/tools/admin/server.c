@@ -7,6 +7,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "monitor/inspect/file_tree.h"
+#include "resource/types/volume/settings.h"
 #include "tools/admin/admin.h"
 #include "tools/admin/change/named_files.h"
 #include "tools/admin/change/prediction.h"
@@ -17,13 +18,18 @@
 #include "tools/admin/install.h"
 
 #include <fcntl.h>
+#include <limits.h>
+#include <sys/file.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 struct server {
         const struct daemon_options *options;
         /* The descriptor from version_store_lock(), or -1 until a request needs the lock. The lock is held
-         * until the session ends. */
+         * until the session ends, or until the request "unlock". */
         int lock_fd;
+        int hold_fd;  /* the locked VOLUME_HOLD_FILE, or -1 */
+        int quiet_ms; /* how much longer than usual the coordinator may be silent */
         /* the configuration version that the request "prepare" has written to disk, but that is not committed
          * yet; or NULL */
         json_t *prepared;
@@ -201,6 +207,29 @@ static json_t *handle_version_offer_request(struct server *s, const json_t *requ
         return json_pack("{s:o}", "failure", admin_sanitize_text(failed ? why : ""));
 }
 
+/* The hold ends with the session, so it cannot outlast the command. */
+static json_t *handle_hold_volumes_request(struct server *s, const json_t *request,
+                                           char why[static ADMIN_ERROR_SIZE])
+{
+        const char *path = PATH_FORMAT("%s/" VOLUME_HOLD_FILE, s->options->run_dir);
+
+        if (s->hold_fd == -1)
+                s->hold_fd = open(path, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+        if (s->hold_fd != -1 && flock(s->hold_fd, LOCK_SH) == 0)
+                return json_object();
+        admin_fail(why, "cannot lock %s: %m", path);
+        return NULL;
+}
+
+static json_t *handle_unlock_request(struct server *s, const json_t *request,
+                                     char why[static ADMIN_ERROR_SIZE])
+{
+        discard_staged_version(s);
+        cleanup_close(&s->lock_fd);
+        s->quiet_ms = (int)MAX(0, MIN(json_get_integer(request, "quiet_ms"), INT_MAX));
+        return json_object();
+}
+
 static json_t *handle_install_keys_request(struct server *s, const json_t *request,
                                            char why[static ADMIN_ERROR_SIZE])
 {
@@ -290,6 +319,8 @@ static const struct operation {
         {"prepare", true, handle_prepare_request},
         {"commit", true, handle_commit_request},
         {"offer", true, handle_version_offer_request},
+        {"hold-volumes", false, handle_hold_volumes_request},
+        {"unlock", false, handle_unlock_request},
         {"keys", true, handle_install_keys_request},
         {"files", true, handle_files_request},
         {"keep-files", true, handle_keep_files_request},
@@ -320,7 +351,7 @@ static json_t *dispatch_request(struct server *s, const json_t *request)
 
 int admin_serve_main(const struct daemon_options *o)
 {
-        struct server s = {.options = o, .lock_fd = -1};
+        struct server s = {.options = o, .lock_fd = -1, .hold_fd = -1};
         char why[ADMIN_ERROR_SIZE];
         struct config *c = admin_load_running_config(o->run_dir, why);
         struct channel *channel =
@@ -336,6 +367,7 @@ int admin_serve_main(const struct daemon_options *o)
         for (json_t *request; (request = admin_channel_receive(channel)); json_decref(request)) {
                 json_auto_t *response = dispatch_request(&s, request);
                 admin_channel_send(channel, response);
+                (void)channel_wait_readable(channel, s.quiet_ms);
         }
         discard_staged_version(&s);
         named_files_discard(s.pending_files);
@@ -344,5 +376,6 @@ int admin_serve_main(const struct daemon_options *o)
         json_decref(s.staged_paths);
         channel_close(channel);
         cleanup_close(&s.lock_fd);
+        cleanup_close(&s.hold_fd);
         return 0;
 }

@@ -1,4 +1,5 @@
 """The present programs read the recorded samples that only a running program can interpret (tests/formats/README.md)."""
+import contextlib
 import fcntl
 import json
 import os
@@ -55,24 +56,41 @@ def assert_included(recorded, actual, name=""):
         assert recorded == actual, name
 
 
+@contextlib.contextmanager
+def administration_of_beta(c):
+    with socket.socket(socket.AF_UNIX) as control:
+        control.connect(c["beta"].socket)
+        control.sendall(b'{"command": "admin", "operation": "listen"}\n')
+        assert json.loads(control.recv(4096))["ok"]
+    wait_for(lambda: ":695 " in c.machine("beta").run("ss", "-Hltn").stdout, 30, "beta listens")
+    with scenes.connect(c.machine("alpha"), "10.77.0.2", 695) as connection:
+        yield ciphers.AdminClient(connection, ciphers.admin_secret(ciphers.read_key(c.key_path)))
+        connection.shutdown(socket.SHUT_RDWR)
+
+
+def test_an_unlocked_session_holds_volumes_until_it_ends(cluster):
+    def is_locked(name):
+        return c.machine("beta").run("flock", "-n", c["beta"].run_dir + "/" + name, "true", check=False).returncode != 0
+
+    c = scenes.administered_pair(cluster)
+    with administration_of_beta(c) as client:
+        assert "error" not in client.ask(b'{"op":"lock"}') and is_locked("apply.lock")
+        assert client.ask(b'{"op":"hold-volumes"}') == client.ask(b'{"op":"unlock","quiet_ms":660000}') == {}
+        assert is_locked("volume.hold") and not is_locked("apply.lock")
+    wait_for(lambda: not is_locked("volume.hold"), 30, "the hold ends")
+
+
 def test_administration_requests_get_their_responses(cluster):
     c = scenes.administered_pair(cluster)
     c.haven("standby", "--wait", "beta")
     beta = c.machine("beta")
     for sample in ("4301bd2a/admin-copy.txt", "4301bd2a/admin-apply.txt"):
-        with socket.socket(socket.AF_UNIX) as control:
-            control.connect(c["beta"].socket)
-            control.sendall(b'{"command": "admin", "operation": "listen"}\n')
-            assert json.loads(control.recv(4096))["ok"]
-        wait_for(lambda: ":695 " in beta.run("ss", "-Hltn").stdout, 30, "beta listens")
-        with scenes.connect(c.machine("alpha"), "10.77.0.2", 695) as connection:
-            client = ciphers.AdminClient(connection, ciphers.admin_secret(ciphers.read_key(c.key_path)))
+        with administration_of_beta(c) as client:
             messages = [data for _, data in recordings.load(sample)]
             for request, response in zip(messages[::2], messages[1::2]):
                 actual = client.ask(request)
                 assert "error" not in actual, request
                 assert_included(json.loads(response), actual)
-            connection.shutdown(socket.SHUT_RDWR)
     listing = beta.run("sh", "-ec", "cd /mnt/app; stat -c '%N %a' *; cat link $0/replaced/*/mnt/app/stray", c["beta"].state_dir)
     assert listing.stdout == "'conf.d' 755\n'link' -> 'main.conf' 777\n'main.conf' 640\nworkers 4\nstray\n"
     assert "failback = auto" in beta.run("cat", "/mnt/haven.conf").stdout

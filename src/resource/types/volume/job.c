@@ -51,6 +51,7 @@ static char **build_environment(const struct volume_resource *v)
         variable_list_add(&list, "VOLUME_NODE=%s", setup->config->node[setup->self].name);
         variable_list_add(&list, "VOLUME_STATE_DIR=%s/%s.%s", setup->data_dir, r->group, r->config.name);
         variable_list_add(&list, "VOLUME_RUN_DIR=" VOLUME_RUN_DIR "/%s", r->config.name);
+        variable_list_add(&list, "VOLUME_HOLD=%s/" VOLUME_HOLD_FILE, setup->run_dir);
         variable_list_add(&list, "VOLUME_DEVICE=%s", v->drbd ? v->drbd->config.drbd.device : "");
         variable_list_add(&list, "VOLUME_GROUP=%s", s->volume_group);
         variable_list_add(&list, "VOLUME_SIZE=%" PRIu64,

@@ -12,6 +12,9 @@
 #define VOLUME_RUN_DIR "/run/haven-volumes"
 /* This file exists in a volume's state directory while the volume might hold a path. */
 #define VOLUME_IN_USE_FILE "volume-in-use"
+/* While `haven apply` might undo a change that has added a volume, it has a shared lock on this file in havend's run
+ * directory. No path is moved meanwhile. */
+#define VOLUME_HOLD_FILE "volume.hold"
 #define VOLUME_MIRROR_ADVICE                                                                                 \
         "use a mirror, which can lose the last 5 s of acknowledged writes and skips databases"
 

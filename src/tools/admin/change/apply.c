@@ -84,10 +84,10 @@ static bool admin_check_for_lost_update(const json_t *current, const json_t *fre
 /* --- The transaction --- */
 
 #define EARLIER_CONFIG_DIGESTS_MAX 64
-#define GROUP_START_TIMEOUT        span_s(30)
 
 struct apply_transaction {
         struct admin_session *session;
+        struct admin_session *hold; /* the unlocked session that holds new volumes back, or NULL */
         const json_t *args;
         /* each node's configuration state, from its response to the request "lock"; NULL for an offline
          * node */
@@ -100,7 +100,7 @@ struct apply_transaction {
         struct service_watch watch; /* the groups that must serve after the change */
         int64_t committed_us;       /* UTC time at which the commit began */
         size_t notes_shown;
-        bool changes_arbiter;
+        bool changes_arbiter, adds_volume;
         bool quiet; /* --json is set, so no text is printed */
 };
 
@@ -501,6 +501,20 @@ static bool is_based_on_current_version(const struct apply_transaction *apply,
         return admin_check_for_lost_update(apply->current_version, apply->version, st.st_mtime, why);
 }
 
+static bool has_added_volume(const struct config *old, const struct config *fresh)
+{
+        for (const struct config_group *g = fresh->group; g < fresh->group + fresh->group_count; g++) {
+                int same = config_find_group(old, g->name);
+                const struct config_resource *r = config_replicated_resource(g),
+                                             *was = same < 0 ? NULL
+                                                             : config_replicated_resource(&old->group[same]);
+                if (r && r->kind == RESOURCE_VOLUME &&
+                    (!was || was->kind != r->kind || strcmp(was->name, r->name) != 0))
+                        return true;
+        }
+        return false;
+}
+
 /* Selects the groups to verify. Fails if the nodes predict that one of them would stop. */
 static bool predict_groups(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])
 {
@@ -538,6 +552,7 @@ static bool prepare_on_all_nodes(struct apply_transaction *apply, char why[stati
         if (!apply->fresh)
                 return admin_fail(why, "this release cannot read that configuration");
         apply->changes_arbiter = apply->fresh->arbiter_digest != apply->session->config->arbiter_digest;
+        apply->adds_volume = has_added_volume(apply->session->config, apply->fresh);
         if ((apply->version && !force && !is_based_on_current_version(apply, why)) ||
             !stage_named_files(apply, why))
                 return false;
@@ -552,6 +567,33 @@ static bool prepare_on_all_nodes(struct apply_transaction *apply, char why[stati
 }
 
 /* --- The change --- */
+
+/* A volume that has taken a path could not be removed again, so it takes none until the change has been verified. */
+static bool hold_added_volumes(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])
+{
+        return !apply->adds_volume ||
+               admin_session_request_all(apply->session, json_pack("{s:s}", "op", "hold-volumes"), why) ||
+               admin_fail(why, "%s\nnothing was changed", why);
+}
+
+/* Releases the locks on all nodes. */
+static void end_session(struct apply_transaction *apply)
+{
+        char ignored[ADMIN_ERROR_SIZE];
+
+        if (apply->adds_volume) {
+                /* The change is verified, and possibly its reversal too. */
+                span quiet = span_multiply(admin_verification_time_limit(apply->fresh), 2);
+                (void)admin_session_request_all(
+                        apply->session,
+                        json_pack("{s:s, s:I}", "op", "unlock", "quiet_ms", (json_int_t)span_to_ms(quiet)),
+                        ignored);
+                apply->hold = apply->session;
+        } else {
+                admin_session_free(apply->session);
+        }
+        apply->session = NULL;
+}
 
 static bool show_and_commit_change(struct apply_transaction *apply, char why[static ADMIN_ERROR_SIZE])
 {
@@ -568,7 +610,8 @@ static bool show_and_commit_change(struct apply_transaction *apply, char why[sta
         if (!dry_run) {
                 /* The change may break the administrator's connection, and must then still be verified. */
                 signal(SIGHUP, SIG_IGN);
-                if (!keep_named_files(apply, why) || !commit_on_all_nodes(apply, why))
+                if (!hold_added_volumes(apply, why) || !keep_named_files(apply, why) ||
+                    !commit_on_all_nodes(apply, why))
                         return false;
                 admin_start_added_groups(apply->session, apply->fresh,
                                          json_object_get(apply->result, "added"));
@@ -649,10 +692,8 @@ static bool await_added_groups(struct apply_transaction *apply, const char *run_
         json_t *added = json_object_get(apply->result, "added");
         json_int_t confirm_ms = json_get_integer(apply->args, "confirm_ms");
 
-        bool good = admin_wait_for_added_groups(
-                run_dir, added,
-                confirm_ms ? span_min(GROUP_START_TIMEOUT, span_ms(confirm_ms / 4)) : GROUP_START_TIMEOUT,
-                why);
+        bool good = admin_wait_for_added_groups(run_dir, added,
+                                                confirm_ms ? span_ms(confirm_ms / 4) : SPAN_FOREVER, why);
         for (size_t i = 0; i < json_array_size(added) && !apply->quiet; i++)
                 printf("group %s is %s\n", json_get_string(json_array_get(added, i), "group"),
                        json_get_string(json_array_get(added, i), "text"));
@@ -673,12 +714,12 @@ bool admin_apply_main(const char *run_dir, const json_t *a, char why[static ADMI
         good = good && (apply.version ? show_and_commit_change(&apply, why) : keep_named_files(&apply, why));
         if (good && !apply.version)
                 print_new_notes(&apply);
-        admin_session_free(apply.session); /* This releases the locks on all nodes. */
-        apply.session = NULL;
+        end_session(&apply);
         fflush(stdout);
         bool waits = apply.version && !json_get_bool(a, "dry_run") && !json_get_bool(a, "no_wait");
-        bool started = good && (!waits || (verify_or_revert(&apply, run_dir, why) &&
-                                           await_added_groups(&apply, run_dir, why)));
+        bool is_kept = good && (!waits || verify_or_revert(&apply, run_dir, why));
+        admin_session_free(apply.hold);
+        bool started = is_kept && (!waits || await_added_groups(&apply, run_dir, why));
         if (!started)
                 json_object_set_new(apply.result, "error", admin_sanitize_text(why));
         if (apply.quiet)

@@ -6,6 +6,7 @@
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "state/paths.h"
@@ -44,9 +45,8 @@ void admin_watch_serving_groups(const struct view *status, struct service_watch 
                         service_watch_add(ret_watch, g, false);
 }
 
-/* Returns the time in which the slowest group can stop, start and pass its checks. A program may use its start
- * timeout twice, because it need not listen yet when it counts as started. */
-static span time_limit(const struct config *c)
+/* A program may use its start timeout twice, because it need not listen yet when it counts as started. */
+span admin_verification_time_limit(const struct config *c)
 {
         span longest = SPAN_ZERO;
 
@@ -95,7 +95,7 @@ bool admin_verify_groups(const char *run_dir, const struct config *c, const stru
                          char why[static ADMIN_ERROR_SIZE])
 {
         struct goal goal = {.type = GOAL_SERVICE, .watch = *watch, .on_progress = follow_heartbeat_interval};
-        instant end = instant_add(instant_now(), time_limit(c));
+        instant end = instant_add(instant_now(), admin_verification_time_limit(c));
 
         while (watch->count > 0) {
                 enum goal_state state = wait_for_goal(run_dir, &goal, span_between(instant_now(), end));
@@ -181,7 +181,7 @@ void admin_stop_added_groups(const char *run_dir, const struct config *old, cons
                 if (config_find_group(old, g->name) < 0)
                         json_decref(admin_daemon_request(
                                 run_dir, json_pack("{s:s, s:s}", "command", "stop", "group", g->name), why));
-        (void)wait_for_goal(run_dir, &goal, time_limit(fresh));
+        (void)wait_for_goal(run_dir, &goal, admin_verification_time_limit(fresh));
 }
 
 /* --- Added groups --- */
@@ -189,6 +189,14 @@ void admin_stop_added_groups(const char *run_dir, const struct config *old, cons
 /* How long to keep waiting for a group that is stopped or failed. It can be in that state briefly between two
  * attempts to start it. */
 #define GROUP_STATE_SETTLE_TIME span_s(3)
+#define GROUP_START_TIMEOUT     span_s(30)
+/* The time from the creation of a volume's backing stores to the start of its group. */
+#define VOLUME_START_TIMEOUT span_s(120)
+
+struct added_groups {
+        json_t *list;
+        instant deadline;
+};
 
 /* A new group needs an explicit start request. A group of the same name may have been stopped and removed
  * earlier, for example by a rollback, and the cluster still remembers that it was stopped. */
@@ -221,34 +229,82 @@ static void set_added_group_state(json_t *entry, const struct view_group *g, con
                                          reason[0] ? ": " : "", reason));
 }
 
+static const struct problem *find_problem(const struct view *v, const char *group,
+                                          const struct problem_type *type)
+{
+        for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
+                if (p->confirmed && strcmp(p->group, group) == 0 && strcmp(p->code, type->code) == 0)
+                        return p;
+        return NULL;
+}
+
+/* A group is blocked until both nodes have created the backing stores of its volume, which has no time limit. */
+static void follow_volume_creation(struct added_groups *added, json_t *entry, const struct view *v)
+{
+        const char *group = json_get_string(entry, "group");
+        const struct problem *failure = find_problem(v, group, &problem_volume_failing);
+
+        if (!TEXT_IS_ONE_OF(json_get_string(entry, "state"), "blocked", "stopped") || has_offline_node(v))
+                return;
+        if (failure) {
+                json_object_set_new(entry, "text",
+                                    json_sprintf("%s: its volume has failed on %s: %s",
+                                                 json_get_string(entry, "state"), failure->node,
+                                                 failure->cause));
+                return;
+        }
+        if (find_problem(v, group, &problem_volume_incomplete))
+                added->deadline = instant_add(instant_now(), VOLUME_START_TIMEOUT);
+        else if (instant_reached(instant_now(), added->deadline))
+                return;
+        json_object_set_new(entry, "state", json_string("starting"));
+        json_object_set_new(entry, "text", json_string("starting: its volume is being created"));
+}
+
 static enum goal_state evaluate_added_groups_started(struct goal *goal, const struct view *v)
 {
+        struct added_groups *added = goal->user;
         bool all_started = true, is_changing = false;
 
-        for (size_t i = 0; i < json_array_size(goal->user); i++) {
-                json_t *entry = json_array_get(goal->user, i);
+        for (size_t i = 0; i < json_array_size(added->list); i++) {
+                json_t *entry = json_array_get(added->list, i);
                 set_added_group_state(entry, view_find_group(v, json_get_string(entry, "group")),
                                       "the group is not in the status of this node");
+                if (json_is_true(json_object_get(entry, "has_volume")))
+                        follow_volume_creation(added, entry, v);
                 all_started &= json_has_string(entry, "state", "started");
                 is_changing |=
                         TEXT_IS_ONE_OF(json_get_string(entry, "state"), "starting", "stopping", "unknown");
-                /* The group is blocked until both nodes have created their backing stores. */
-                is_changing |= json_is_true(json_object_get(entry, "has_volume")) &&
-                               TEXT_IS_ONE_OF(json_get_string(entry, "state"), "blocked", "stopped");
         }
-        return all_started ? GOAL_REACHED : is_changing ? GOAL_PENDING : GOAL_NEEDS_OPERATOR;
+        if (all_started || instant_reached(instant_now(), added->deadline))
+                return GOAL_REACHED;
+        return is_changing ? GOAL_PENDING : GOAL_NEEDS_OPERATOR;
+}
+
+static bool has_added_volume(const json_t *added)
+{
+        for (size_t i = 0; i < json_array_size(added); i++)
+                if (json_is_true(json_object_get(json_array_get(added, i), "has_volume")))
+                        return true;
+        return false;
 }
 
 bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
                                  char why[static ADMIN_ERROR_SIZE])
 {
+        instant now = instant_now(), end = instant_add(now, limit);
+        struct added_groups groups = {added, instant_add(now, has_added_volume(added) ? VOLUME_START_TIMEOUT
+                                                                                      : GROUP_START_TIMEOUT)};
         struct goal goal = {.patience = GROUP_STATE_SETTLE_TIME,
                             .evaluate = evaluate_added_groups_started,
-                            .user = added};
+                            .user = &groups};
 
         why[0] = '\0';
-        if (json_array_size(added) > 0)
-                (void)wait_for_goal(run_dir, &goal, limit);
+        while (json_array_size(added) > 0 && instant_before(now, end) &&
+               wait_for_goal(run_dir, &goal, span_min(span_between(now, end), GROUP_START_TIMEOUT)) ==
+                       GOAL_PENDING &&
+               goal.was_connected)
+                now = instant_now();
         for (size_t i = 0; i < json_array_size(added); i++) {
                 json_t *entry = json_array_get(added, i);
                 const char *name = json_get_string(entry, "group");

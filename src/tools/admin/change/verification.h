@@ -9,6 +9,8 @@
 struct view *admin_fetch_status(const char *run_dir, char why[static ADMIN_ERROR_SIZE]);
 /* Selects the groups that serve now, and that are not in maintenance. */
 void admin_watch_serving_groups(const struct view *status, struct service_watch *ret_watch);
+/* Returns the time in which the slowest group can stop, start and pass its checks. */
+span admin_verification_time_limit(const struct config *c);
 /* Waits until the groups have come up under the configuration `c`. Fails at the first sign that one will not.
  * With watch->is_returning, keeps waiting instead, and clears the failures of groups that are not retried. */
 bool admin_verify_groups(const char *run_dir, const struct config *c, const struct service_watch *watch,
@@ -26,7 +28,8 @@ bool admin_verify_arbiter(const char *run_dir, const struct config *c, char why[
  * configuration, if the group's initial state is "started". Appends {"group": NAME} to the array `added` for
  * each such group. */
 void admin_start_added_groups(const struct admin_session *s, const struct config *fresh, json_t *added);
-/* Waits until the groups in `added` have started or make no progress, but at most for `limit`. Sets the
+/* Waits until the groups in `added` have started or make no progress, but at most for `limit`. Only the
+ * creation of a volume makes the wait longer than 30 s. Sets the
  * members "state" and "text" of each element. Returns false, with the reason in `why`, if a stopped group's
  * start was refused, or if a group is failed or blocked or has an unknown state. */
 bool admin_wait_for_added_groups(const char *run_dir, json_t *added, span limit,
