@@ -220,7 +220,8 @@ struct drill_context {
         uint16_t port; /* from --port, or 0 */
         span outage;
         bool is_unmeasured;  /* the other node's firewall drops the connections to DISCARD_PORT */
-        instant verified_at; /* when the group first worked on the other node */
+        instant began_at;    /* when the simulated failure began */
+        instant verified_at; /* when the group first worked on the awaited node */
         struct goal before;  /* the group as it was before the test */
 };
 
@@ -327,15 +328,19 @@ static enum cli_status recover_from_failed_drill(struct drill_context *d)
                                      json_pack("{s:s, s:s}", "command", "clear", "group", d->group));
         if (status != CLI_OK)
                 return status;
-        if (wait_for_service(d, NULL, false, MOVE_TIMEOUT) != CLI_OK)
+        d->before.watch.is_returning = true;
+        if (wait_for_service(d, NULL, true, MOVE_TIMEOUT) != CLI_OK)
                 return cli_fail(
                         "failover test failed: %s could not take over %s, and the group is not running; see "
                         "'haven explain %s'",
                         d->to, d->group, d->group);
+        /* A broken service can accept connections, so the outage lasts until the checks pass again. */
+        span unserved =
+                span_max(drill_client_longest_outage(d->client), span_between(d->began_at, d->verified_at));
         return cli_fail(
                 "failover test failed: %s could not take over %s (see 'haven events' on that node); the group "
                 "is running again after an outage of %s",
-                d->to, d->group, duration_format(drill_client_longest_outage(d->client), outage));
+                d->to, d->group, duration_format(unserved, outage));
 }
 
 /* Simulates a failure of the group on this node, waits until another node serves the group, and reports the
@@ -346,6 +351,7 @@ static enum cli_status simulate_failover(struct drill_context *d)
         enum cli_status status;
 
         drill_client_reset_outage(d->client);
+        d->began_at = instant_now();
         status = send_drill_request(d, "begin", SPAN_ZERO, d->to, sizeof(d->to));
         if (status != CLI_OK)
                 return status;
