@@ -2,6 +2,7 @@
  * chain that uses them. Also prints the rules that open haven's ports in another firewall. */
 #include "tools/cli/firewall_rules.h"
 
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
@@ -179,37 +180,66 @@ void firewall_print_rules(const struct config *c, int self, FILE *to)
 
 /* --- Opening the ports in an existing firewall --- */
 
-const char *const firewall_product_names[FIREWALL_PRODUCT_COUNT] = {"nftables", "ufw", "firewalld"};
+#define DIRECTOR_SYNC_GROUP "224.0.0.81"
+#define DIRECTOR_SYNC_PORT  8848
+
+const char *const firewall_product_names[FIREWALL_PRODUCT_COUNT] = {"nftables", "ufw", "firewalld",
+                                                                    "iptables"};
 
 struct opening {
         const struct config *config;
-        enum firewall_product product;
+        const struct firewall *firewall;
         FILE *to;
         uint8_t is_open[(UINT16_MAX + 1) / 8]; /* a bit for each TCP port that the nodes can reach already */
 };
 
-static void print_opening(const struct opening *o, const struct ip *from, const char *protocol, int first,
-                          int last)
+/* The commands can be repeated. A running firewalld is changed without a reload, which would drop temporary rules. */
+void firewall_print_preamble(const struct firewall *f, FILE *to)
 {
-        const char *family = from->family == AF_INET ? "4" : "6";
+        if (f->product == FIREWALL_FIREWALLD)
+                fprintf(to,
+                        "zones=$({ firewall-cmd --get-default-zone; firewall-cmd --get-active-zones; } | grep -o '^[^ ]*' | sort -u)\n"
+                        "rule() { for zone in $zones; do for scope in --permanent ''; do\n"
+                        "    firewall-cmd --quiet $scope --zone=\"$zone\" --%s-rich-rule=\"$1\"\n"
+                        "done; done; }\n",
+                        f->closes ? "remove" : "add");
+        else if (f->product == FIREWALL_IPTABLES)
+                fprintf(to,
+                        "rule() { tool=$1; shift; set -- INPUT \"$@\" -m comment --comment haven -j ACCEPT\n"
+                        "    %s\n}\n",
+                        f->closes ? "! $tool -C \"$@\" 2>/dev/null || $tool -D \"$@\""
+                                  : "$tool -C \"$@\" 2>/dev/null || $tool -I \"$@\"");
+}
+
+/* A chain of the family ip or ip6 accepts no rule for the other one. */
+static bool chain_has_family(const char *chain, sa_family_t family)
+{
+        return !text_starts_with(chain, family == AF_INET ? "ip6 " : "ip ");
+}
+
+void firewall_print_opening(const struct firewall *f, const struct ip *from, const char *protocol, int first,
+                            int last, FILE *to)
+{
+        bool is_ipv4 = from->family == AF_INET;
         char address[IP_TEXT_SIZE], ports[16];
 
         ip_format(from, address);
         text_format(ports, sizeof(ports), "%d", first);
         if (last != first)
-                text_format(ports, sizeof(ports), "%d%c%d", first, o->product == FIREWALL_UFW ? ':' : '-',
-                            last);
-        if (o->product == FIREWALL_NFTABLES)
-                fprintf(o->to,
-                        "insert rule inet filter input %s saddr %s %s dport %s accept comment \"haven\"\n",
-                        from->family == AF_INET ? "ip" : "ip6", address, protocol, ports);
-        else if (o->product == FIREWALL_UFW)
-                fprintf(o->to, "ufw allow proto %s from %s to any port %s comment haven\n", protocol, address,
-                        ports);
-        else
-                fprintf(o->to,
-                        "firewall-cmd --permanent --add-rich-rule='rule family=ipv%s source address=%s port port=%s protocol=%s accept'\n",
-                        family, address, ports, protocol);
+                text_format(ports, sizeof(ports), "%d%c%d", first,
+                            f->product == FIREWALL_UFW || f->product == FIREWALL_IPTABLES ? ':' : '-', last);
+        if (f->product == FIREWALL_NFTABLES && chain_has_family(f->chain, from->family))
+                fprintf(to, "insert rule %s %s saddr %s %s dport %s accept comment \"%s\"\n", f->chain,
+                        is_ipv4 ? "ip" : "ip6", address, protocol, ports, f->comment);
+        else if (f->product == FIREWALL_UFW)
+                fprintf(to, "ufw %sallow proto %s from %s to any port %s comment haven\n",
+                        f->closes ? "delete " : "", protocol, address, ports);
+        else if (f->product == FIREWALL_FIREWALLD)
+                fprintf(to, "rule 'rule family=ipv%d source address=%s port port=%s protocol=%s accept'\n",
+                        is_ipv4 ? 4 : 6, address, ports, protocol);
+        else if (f->product == FIREWALL_IPTABLES)
+                fprintf(to, "rule %s -s %s -p %s --dport %s\n", is_ipv4 ? "iptables" : "ip6tables", address,
+                        protocol, ports);
 }
 
 static void open_for_nodes(struct opening *o, const char *purpose, const char *protocol, int first, int last)
@@ -227,7 +257,32 @@ static void open_for_nodes(struct opening *o, const char *purpose, const char *p
                         for (size_t i = 0, n = collect_node_addresses(o->config, node, families[f].family,
                                                                       false, list);
                              i < n; i++)
-                                print_opening(o, &list[i], protocol, first, last);
+                                firewall_print_opening(o->firewall, &list[i], protocol, first, last, o->to);
+}
+
+/* The senders' addresses on that interface are unknown, but no router forwards the multicast group. */
+static void open_for_director_sync(const struct opening *o, const char *interface)
+{
+        const struct firewall *f = o->firewall;
+
+        fputs("# connection synchronization of directors\n", o->to);
+        if (!text_is_valid_name(interface))
+                fprintf(o->to, "# Also open UDP port %d on that interface.\n", DIRECTOR_SYNC_PORT);
+        else if (f->product == FIREWALL_NFTABLES && chain_has_family(f->chain, AF_INET))
+                fprintf(o->to,
+                        "insert rule %s iifname \"%s\" ip daddr %s udp dport %d accept comment \"%s\"\n",
+                        f->chain, interface, DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT, f->comment);
+        else if (f->product == FIREWALL_UFW)
+                fprintf(o->to, "ufw %sallow in on %s proto udp to %s port %d comment haven\n",
+                        f->closes ? "delete " : "", interface, DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT);
+        else if (f->product == FIREWALL_FIREWALLD)
+                fprintf(o->to,
+                        "(zones=$(firewall-cmd --get-zone-of-interface=%s 2>/dev/null || firewall-cmd --get-default-zone)\n"
+                        "rule 'rule family=ipv4 destination address=%s port port=%d protocol=udp accept')\n",
+                        interface, DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT);
+        else if (f->product == FIREWALL_IPTABLES)
+                fprintf(o->to, "rule iptables -i %s -d %s -p udp --dport %d\n", interface,
+                        DIRECTOR_SYNC_GROUP, DIRECTOR_SYNC_PORT);
 }
 
 static void open_for_resource(struct opening *o, const struct config_resource *r)
@@ -251,22 +306,21 @@ static void open_for_resource(struct opening *o, const struct config_resource *r
                 open_for_nodes(o, "gluster bricks", "tcp", 49152, 60999);
         }
         if (config_director_of(r) && config_director_of(r)->sync_interface[0])
-                open_for_nodes(o, "connection synchronization of directors", "udp", 8848, 8848);
+                open_for_director_sync(o, config_director_of(r)->sync_interface);
 }
 
-void firewall_print_openings(const struct config *c, enum firewall_product product, FILE *to)
+void firewall_print_openings(const struct config *c, const struct firewall *f, FILE *to)
 {
-        struct opening o = {.config = c, .product = product, .to = to};
+        struct opening o = {.config = c, .firewall = f, .to = to};
 
         fprintf(to,
                 "# cluster %s: admit the nodes to haven's ports; the ports for clients are not included\n",
                 c->cluster);
-        if (product == FIREWALL_NFTABLES)
-                fputs("# If your input chain is not 'inet filter input', change that name.\n", to);
+        firewall_print_preamble(f, to);
         open_for_nodes(&o, "heartbeats", "udp", c->port, c->port);
         open_for_nodes(&o, "haven invite", "tcp", c->port, c->port);
         for (size_t i = 0; c->arbiter.type == ARBITER_WITNESS && i < c->arbiter.target_count; i++)
-                print_opening(&o, &c->arbiter.target[i], "tcp", c->port, c->port);
+                firewall_print_opening(f, &c->arbiter.target[i], "tcp", c->port, c->port, to);
         if (c->apply != APPLY_NO)
                 open_for_nodes(&o, "haven apply and haven copy", "tcp", config_admin_port(c),
                                config_admin_port(c));
@@ -275,6 +329,4 @@ void firewall_print_openings(const struct config *c, enum firewall_product produ
                         open_for_resource(&o, &g->resource[i]);
         if (c->arbiter.type == ARBITER_WITNESS)
                 fprintf(to, "# On the witness, open UDP port %u for the nodes.\n", c->arbiter.port);
-        if (product == FIREWALL_FIREWALLD)
-                fputs("firewall-cmd --reload\n", to);
 }

@@ -90,7 +90,8 @@ def test_the_problem_quotes_why_the_database_does_not_start(servers):
 @pytest.mark.parametrize("product, expected", [
     ("nftables", 'insert rule inet filter input ip6 saddr fd00::2 tcp dport 5433 accept comment "haven"'),
     ("ufw", "ufw allow proto tcp from fd00::2 to any port 5433 comment haven"),
-    ("firewalld", "firewall-cmd --permanent --add-rich-rule='rule family=ipv6 source address=fd00::2 port port=5433 protocol=tcp accept'")])
+    ("firewalld", "rule 'rule family=ipv6 source address=fd00::2 port port=5433 protocol=tcp accept'"),
+    ("iptables", "rule ip6tables -s fd00::2 -p tcp --dport 5433")])
 def test_firewall_opens_the_configured_ports(tmp_path, product, expected):
     path = tmp_path / "haven.conf"
     path.write_text("""cluster shop { port = 700 }

@@ -70,7 +70,8 @@ enum cli_status command_firewall(const struct command *command, const struct arg
                                             : 0;
 
         if (product < 0)
-                return command_usage_error(command, "--open: '%s' is not nftables, ufw or firewalld",
+                return command_usage_error(command,
+                                           "--open: '%s' is not nftables, iptables, ufw or firewalld",
                                            a->value[OPTION_OPEN]);
         if (a->given[OPTION_OPEN] && (a->given[OPTION_REMOVE] || a->given[OPTION_NODE]))
                 return command_usage_error(command, "--open cannot be combined with --remove or --node");
@@ -80,7 +81,13 @@ enum cli_status command_firewall(const struct command *command, const struct arg
         }
         auto_config struct config *c = cli_load_config(a);
         if (c && a->given[OPTION_OPEN]) {
-                firewall_print_openings(c, (enum firewall_product)product, stdout);
+                if (product == FIREWALL_NFTABLES)
+                        puts("# If your input chain is not 'inet filter input', change that name.");
+                firewall_print_openings(c,
+                                        &(struct firewall){.product = (enum firewall_product)product,
+                                                           .chain = "inet filter input",
+                                                           .comment = "haven"},
+                                        stdout);
                 return CLI_OK;
         }
         if (!c || !cli_get_local_node_name(a, c, node))
