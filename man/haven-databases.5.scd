@@ -406,6 +406,7 @@ _my.cnf_ if that file does not end with *!includedir*. If haven started one of t
 
 PostgreSQL loses haven's replication slots. Your settings apply again, except those that would make the last primary read-only, make it wait
 for a replica, or promote a replica. haven's accounts and marker files stay, so that haven can be installed again.
+*haven teardown* removes them too; see *haven*(8).
 
 ## Mounts
 

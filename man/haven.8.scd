@@ -366,8 +366,8 @@ unchanged.
 
 *firewall* *--open* _FIREWALL_ [_FILE_]
 	Prints what makes an existing firewall admit the nodes to the ports of heartbeats, *haven invite*, *haven apply* and replication.
-	_FIREWALL_ is *nftables*, for rules in the chain *inet filter input*, or *ufw* or *firewalld*, for shell commands. The output is the
-	same on all nodes. The ports that clients use are not included.
+	_FIREWALL_ is *nftables*, for rules in the chain *inet filter input*, or *iptables*, *ufw* or *firewalld*, for shell commands. Those for
+	firewalld change all active zones. The output is the same on all nodes. The ports that clients use are not included.
 
 *keygen* [*--if-missing*] [_FILE_]
 	Writes a new random cluster key to _FILE_ (default: _/etc/haven/key_), readable only by root. An existing key is never overwritten. With
@@ -416,16 +416,67 @@ unchanged.
 	the key as _/etc/haven/CLUSTER.key_, adds the cluster to _witness.conf_, and enables and restarts *haven-witness.service*. It refuses to
 	replace another key.
 
-*join* _ADDRESS_ [_WORD_]
+*join* [*-y*|*--yes*] _ADDRESS_ [_WORD_]
 	Fetches the configuration and the key from the inviting server, validates and installs them, and prints the next steps. The token _WORD_
 	is read from standard input if it is omitted. Files of another cluster are kept with the suffix .before-join. If there is any error,
-	nothing is changed.
+	neither the configuration nor the key is changed. The command first provides the needs of the services; see *PREPARING A NEW NODE*.
 
 	The token can be used once, and five wrong tokens cancel the invitation. Each server proves that it knows the token without sending it,
-	and the transfer is encrypted and authenticated with X25519 session keys.
+	and the transfer is encrypted and authenticated with X25519 session keys. With an invitation by *haven setup*, the same address can use
+	the token until it has joined, and the command also starts havend.
 
 	While the invitation is open, the unprivileged _haven-join_ listens on the node's first address, on the TCP port with the number of the
 	heartbeat port. If that port is in use, the printed command has another.
+
+# PREPARING A NEW NODE
+
+If both servers run systemd, *haven join* lists what the new one lacks for the groups, and asks once. *--yes* confirms without a terminal.
+The needs come from the configuration and from the inventory of the services (_inventory.md_), so these should be running on the inviting
+node. The command can be interrupted and repeated. It makes these changes:
+
+Accounts
+	The users and groups of the services, and the owners of their files, are created with the same IDs and without passwords. If an ID is in
+	use, the new account gets another. If a volume or a file system stores the ID, the other account and its files get a new ID instead,
+	which fails while that account has processes.
+
+Packages
+	apt installs the packages of the services and the resources, and the libraries and tools that were installed manually on the inviting
+	node. No package is removed, and no unit is started. The command fails if a service's own package is unavailable, and names any other.
+
+Units
+	The units of the groups are stopped and disabled. Another new unit stays enabled only if it is enabled on the inviting node. A unit
+	outside the groups that a service connects to is started.
+
+Files
+	The services' configuration, the paths of *same*, unit files, and programs that no package has are copied. A path in _/etc_ becomes
+	equal to the inviting node's, and replaced files go to _/var/backups/haven-join_. Elsewhere, no file is replaced. Missing directories are
+	created. The contents of replicated directories are not copied, and neither are the files of the machine, such as its network
+	configuration, firewall rules, host keys and _/etc/hosts_.
+
+Ports
+	If nftables, iptables, ufw or firewalld drops packets by default, haven's ports are opened as with *haven firewall --open*. The rules
+	for nftables are also added to _/etc/nftables.conf_, if the unit *nftables* is enabled. A witness opens its port with *--yes*, and for
+	*haven setup*.
+
+# GOING BACK TO ONE SERVER
+
+*teardown* [*-y*|*--yes*] [*--force*] [*--if-last*]
+	Ends the cluster, and leaves the services on the node on which the command runs. The command moves all groups there, and copies the
+	volumes back to that node's own disks, which restarts their services. It then stops and disables havend on all reachable nodes, adds the
+	virtual IPs until the next boot, and starts the services. If the command is interrupted, repeat it.
+
+	The units are enabled and started as they were before *haven setup*. Any other unit of a group is enabled and started. Resources without
+	a unit, such as a *process* or a *director*, stop. The command refuses a *drbd*, *filesystem* or *gluster* section.
+
+	The databases lose haven's accounts, slots, files and binary logs. On the other nodes, each database's directory is renamed, so that no
+	server starts on outdated data. The configuration, the state directory and the quarantines of mirrors are renamed too. All these names
+	end with .before-teardown. The backing stores of volumes and haven's firewall rules are deleted. The key stays.
+
+	The node needs a quorum. *--force* accepts this node's data for a group that is stopped or in maintenance, and a node that is offline in
+	a cluster with a weak arbiter.
+
+	With *--if-last*, the command does nothing unless *haven setup* has made the pair, this node runs all groups, and the other nodes are
+	offline. The removal of haven's package uses this option.
 
 # QUORUM DISK
 

@@ -118,10 +118,14 @@ if [ "$1" -eq 0 ] && [ -e /run/haven/detached ]; then
     echo "cannot remove haven: this node is detached, and its groups are still running; run 'systemctl start havend', then try again" >&2
     exit 1
 fi
+# The last node of a pair goes back to one server. havend is still running.
+if [ "$1" -eq 0 ]; then
+    %{_sbindir}/haven teardown --if-last --yes || exit 1
+fi
 # Without haven, the directories of a volume would be empty.
 for marker in /var/lib/haven-data/*/volume-in-use; do
     if [ "$1" -eq 0 ] && [ -e "$marker" ]; then
-        echo "cannot remove haven: a volume holds data; empty it as haven-volume(5) describes, or delete $marker if this node no longer needs the data" >&2
+        echo "cannot remove haven: a volume holds data; run 'haven teardown' on the server that is to keep the data, or delete $marker if this node no longer needs the data" >&2
         exit 1
     fi
 done

@@ -37,14 +37,19 @@ static bool options_block_commits(void)
         return strstr(output, "read-only") != NULL || strstr(output, "semi-sync") != NULL;
 }
 
-unsigned standalone_examine(const char *state_file, struct data_settings *ret_settings)
+unsigned standalone_examine(const char *state_file, const char *sole_copy, struct data_settings *ret_settings)
 {
         const struct data_settings *s = ret_settings;
-        struct data_persistent_state state;
+        struct data_persistent_state state = {0};
         unsigned findings = STANDALONE_EXAMINED;
 
-        if (data_state_identify(state_file, ret_settings) != 0 || data_state_load(s, &state) != 0)
-                return findings | STANDALONE_MANAGED;
+        if (data_state_identify(state_file, ret_settings) != 0 || data_state_load(s, &state) != 0) {
+                findings |= STANDALONE_MANAGED;
+                if (sole_copy == NULL)
+                        return findings;
+        }
+        if (sole_copy != NULL)
+                text_copy(ret_settings->data, sizeof(ret_settings->data), sole_copy);
         if (exists(s, "standby.signal"))
                 findings |= STANDALONE_STANDBY;
         if (exists(s, ".haven/group"))
@@ -52,7 +57,8 @@ unsigned standalone_examine(const char *state_file, struct data_settings *ret_se
         if (data_state_node_ever_had_data(&state) || findings & STANDALONE_MYSQL_FAMILY ||
             exists(s, DATA_MARKER_FILE))
                 findings |= STANDALONE_MANAGED;
-        if (state.sole_copy && data_marker_validate(s, &state) == DATA_REPLICA_VERIFIED)
+        if (sole_copy != NULL ||
+            (state.sole_copy && data_marker_validate(s, &state) == DATA_REPLICA_VERIFIED))
                 findings |= STANDALONE_WRITABLE;
         if (exists(s, "ibtmp1") && exists(s, "haven-bin.index")) /* A clean shutdown deletes ibtmp1. */
                 findings |= STANDALONE_CRASHED;

@@ -14,8 +14,10 @@ enum standalone_flag {
         STANDALONE_EXAMINED = 1 << 6, /* Distinguishes the findings from the status of an error. */
 };
 
-/* Reads the state file, and sets `ret_settings->data`, which stays "" if it is unknown. Changes nothing. */
-unsigned standalone_examine(const char *state_file, struct data_settings *ret_settings);
+/* Reads the state file, and sets `ret_settings->data`, which stays "" if it is unknown. Changes nothing.
+ * `sole_copy` is NULL, or the data directory if the caller knows that no other copy counts. */
+unsigned standalone_examine(const char *state_file, const char *sole_copy,
+                            struct data_settings *ret_settings);
 
 /* Prepares the data of a stopped PostgreSQL for a start without haven, and returns the findings that then hold. `has_drop_in`
  * proves that the server is still under haven's control. */

@@ -2,7 +2,10 @@
  * package runs it before its removal, when havend has stopped. It can be repeated.
  *
  * A database becomes writable only if haven-data has recorded that no other copy can become the primary's. Any other stays
- * read-only. haven's markers stay with the data, so that a later havend recognizes it, and notices that it was used. */
+ * read-only. haven's markers stay with the data, so that a later havend recognizes it, and notices that it was used.
+ *
+ * `haven-standalone --sole-copy GROUP.NAME DATA` converts one database for `haven teardown`, which knows that the cluster has ended
+ * with this copy, and removes the markers afterward. */
 #include "base/child/account.h"
 #include "base/child/run.h"
 #include "base/cleanup.h"
@@ -34,10 +37,12 @@ struct database {
         char data[DATA_PATH_SIZE];
 };
 
+static const char *sole_name; /* With --sole-copy, the only database to convert; otherwise NULL. */
+static char *sole_data;
 static char converted[4096]; /* The names of the databases that had a drop-in. */
 
-/* Implements `haven-standalone STEP NAME USER`. The last line of the output is the data directory. */
-static int run_step(const char *step, const char *name, const char *user)
+/* Implements `haven-standalone STEP NAME USER [SOLE-COPY]`. The last line of the output is the data directory. */
+static int run_step(const char *step, const char *name, const char *user, const char *sole_copy)
 {
         static struct data_settings settings;
         struct named_account account;
@@ -49,7 +54,7 @@ static int run_step(const char *step, const char *name, const char *user)
         if (r != 0)
                 errx(EXIT_FAILURE, "cannot switch to user %s: %s", user, strerror(-r));
         umask(077);
-        unsigned findings = standalone_examine(STATE_FILE(name), &settings);
+        unsigned findings = standalone_examine(STATE_FILE(name), sole_copy, &settings);
         if (strcmp(step, "examine") != 0)
                 findings =
                         standalone_convert_postgresql(&settings, findings, strcmp(step, "convert-unit") == 0);
@@ -62,7 +67,7 @@ static void run_as_user(struct database *db, char *step)
 {
         char output[4096] = "", *at = output, *line;
         struct child_run run = {
-                .argv = (char *[]){"/proc/self/exe", step, db->server.name, db->server.user, NULL},
+                .argv = (char *[]){"/proc/self/exe", step, db->server.name, db->server.user, sole_data, NULL},
                 .limit = span_s(60),
                 .errors = true,
                 .output = output,
@@ -81,6 +86,8 @@ static void run_as_user(struct database *db, char *step)
 
 static void report_writable(const struct database *db)
 {
+        if (sole_name != NULL)
+                return;
         printf("%s: this node was the last primary, and its database accepts writes. ", db->server.name);
         if (db->server.unit[0] != '\0')
                 printf("To start it, run:\n    systemctl enable --now %s\n", db->server.unit);
@@ -116,7 +123,8 @@ static bool convert_mysql_family(const struct database *db)
 
         if (!(db->findings & STANDALONE_MANAGED))
                 return true;
-        text_format(options, sizeof(options), "%s%s%s%s", is_mariadb ? "ignore-db-dirs=.haven\n" : "",
+        text_format(options, sizeof(options), "%s%s%s%s",
+                    is_mariadb && sole_name == NULL ? "ignore-db-dirs=.haven\n" : "",
                     db->findings & STANDALONE_CRASHED ? "log-bin=haven-bin\n" : "",
                     db->findings & STANDALONE_BLOCKED
                             ? "read-only=0\nloose-super-read-only=0\nloose-rpl-semi-sync-master-enabled=0\n"
@@ -156,6 +164,8 @@ static bool convert_with_unit(const struct drop_in *server)
         char *stop[] = {"/usr/bin/env", "systemctl", "stop", db.server.unit, NULL};
         size_t n = strlen(converted);
 
+        if (sole_name != NULL && strcmp(server->name, sole_name) != 0)
+                return true;
         require_stopped_havend();
         text_format(converted + n, sizeof(converted) - n, " %s", server->name);
         run_as_user(&db, "examine");
@@ -180,7 +190,8 @@ static void convert_without_unit(const char *name)
         struct stat st;
         const struct passwd *user = lstat(STATE_FILE(name), &st) == 0 ? getpwuid(st.st_uid) : NULL;
 
-        if (user == NULL || user->pw_uid == 0 || text_has_word(converted, name))
+        if (user == NULL || user->pw_uid == 0 || text_has_word(converted, name) ||
+            (sole_name != NULL && strcmp(name, sole_name) != 0))
                 return;
         require_stopped_havend();
         text_copy(db.server.name, sizeof(db.server.name), name);
@@ -198,9 +209,13 @@ static void convert_without_unit(const char *name)
 int main(int argc, char **argv)
 {
         program_invocation_short_name = "haven-standalone";
-        if (argc == 4 && TEXT_IS_ONE_OF(argv[1], "examine", "convert", "convert-unit"))
-                return run_step(argv[1], argv[2], argv[3]);
-        if (argc != 1 || getuid() != 0)
+        if ((argc == 4 || argc == 5) && TEXT_IS_ONE_OF(argv[1], "examine", "convert", "convert-unit"))
+                return run_step(argv[1], argv[2], argv[3], argv[4]);
+        if (argc == 4 && strcmp(argv[1], "--sole-copy") == 0) {
+                sole_name = argv[2];
+                sole_data = argv[3];
+        }
+        if ((argc != 1 && sole_name == NULL) || getuid() != 0)
                 errx(2, "this program takes no arguments, and must run as root");
         umask(022);
         setvbuf(stdout, NULL, _IOLBF, 0);

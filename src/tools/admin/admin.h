@@ -60,6 +60,10 @@ bool admin_history_main(const char *run_dir, const json_t *a, char why[static AD
 bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_rotate_key_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
 bool admin_report_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+bool admin_teardown_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE]);
+
+/* Stores the plan of another node's `haven teardown`, and starts that command on this node. */
+bool admin_leave_cluster(const json_t *plan, char why[static ADMIN_ERROR_SIZE]);
 
 /* Prints each line of `why` on stderr. */
 void admin_print_error(const char *why);

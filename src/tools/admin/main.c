@@ -17,7 +17,7 @@ static const struct {
         {"apply", admin_apply_main},     {"confirm", admin_confirm_main},
         {"history", admin_history_main}, {"rotate-key", admin_rotate_key_main},
         {"report", admin_report_main},   {"edit", admin_edit_main},
-        {"copy", admin_copy_main},
+        {"copy", admin_copy_main},       {"teardown", admin_teardown_main},
 };
 
 static int run_command(size_t i, const char *run_dir, const char *arguments)

@@ -6,7 +6,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'admin', 'admin.c', 'change/apply.c', 'change/edit.c', 'change/named_files.c', 'change/prediction.c', 'change/verification.c',
     'copy/command.c', 'copy/plan.c', 'copy/receive.c', 'copy/units.c',
     'channel.c', 'config_files.c', 'file_access.c', 'history.c', 'install.c', 'mask_secrets.c', 'remove_node.c', 'rotate_key.c',
-    'server.c', 'session.c', 'snapshot.c', 'support_report.c', 'sync.c', 'version_store.c', '../../resource/engine/prerequisites_probe.c',
+    'server.c', 'session.c', 'snapshot.c', 'support_report.c', 'sync.c', 'teardown.c', 'version_store.c', '../../resource/engine/prerequisites_probe.c',
     '../cli/check/obstacles.c', '../cli/check/volume.c', '../cli/goal.c', '../cli/probe_once.c', '../cli/service_watch.c',
     c_args: '-DHAVEN_SBINDIR="@0@"'.format(get_option('prefix') / get_option('sbindir')), dependencies: admin_dependencies,
     link_with: mirror_lib, include_directories: inc)

@@ -237,6 +237,12 @@ static json_t *handle_install_keys_request(struct server *s, const json_t *reque
                                                                                               : NULL;
 }
 
+static json_t *handle_leave_request(struct server *s, const json_t *request,
+                                    char why[static ADMIN_ERROR_SIZE])
+{
+        return admin_leave_cluster(json_object_get(request, "teardown"), why) ? json_object() : NULL;
+}
+
 /* --- haven copy --- */
 
 /* A coordinator that does not send `attributes` would take them for differences. */
@@ -322,6 +328,7 @@ static const struct operation {
         {"hold-volumes", false, handle_hold_volumes_request},
         {"unlock", false, handle_unlock_request},
         {"keys", true, handle_install_keys_request},
+        {"leave", false, handle_leave_request},
         {"files", true, handle_files_request},
         {"keep-files", true, handle_keep_files_request},
         {"read-path", false, handle_read_path_request},

@@ -41,6 +41,7 @@ static const struct {
         [OPTION_REMOVE_NODE] = {"remove-node", 0, "NODE",
                                 "delete NODE, which must be offline, from the configuration"},
         [OPTION_CONFIG] = {"config", 'c', "FILE", "configuration file (default: " CLI_DEFAULT_CONFIG ")"},
+        [OPTION_IF_LAST] = {"if-last", 0, NULL, "do nothing unless all other nodes are offline"},
         [OPTION_YES] = {"yes", 'y', NULL, "do not ask for confirmation"},
         [OPTION_NODES] = {"nodes", 0, "NUMBER",
                           "reserve space for NUMBER nodes (default: as configured, maximum 16)"},

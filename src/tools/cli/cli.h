@@ -78,6 +78,7 @@ enum cli_option {
         OPTION_IF_MISSING,
         OPTION_REPLACE_FILES,
         OPTION_WITNESS,
+        OPTION_IF_LAST,
         OPTION_OPEN,
         OPTION_ADDRESS,
         OPTION_OWN_ADDRESS,
@@ -207,6 +208,7 @@ enum cli_status command_init(const struct command *command, const struct argumen
 enum cli_status command_setup(const struct command *command, const struct arguments *a);
 enum cli_status command_invite(const struct command *command, const struct arguments *a);
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a);
+enum cli_status command_teardown(const struct command *command, const struct arguments *a);
 enum cli_status command_database(const struct command *command, const struct arguments *a);
 enum cli_status command_mirror(const struct command *command, const struct arguments *a);
 enum cli_status command_disk(const struct command *command, const struct arguments *a);

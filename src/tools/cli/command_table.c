@@ -461,13 +461,23 @@ const struct command cli_commands[] = {
          "  haven invite --witness           the witness\n"
          "  haven invite web2 --witness      web2, and then the witness\n",
          command_invite},
-        {"join", "ADDRESS [WORD]", 1, 2, 0,
+        {"join", "ADDRESS [WORD]", 1, 2, BIT(OPTION_YES),
          "join a cluster with the one-time token that 'haven invite' printed",
          "Fetches the configuration and the cluster key from the server on which 'haven invite' is waiting,\n"
          "and validates them. Each file that is replaced is first saved as FILE.before-join. WORD is the\n"
-         "one-time token that 'haven invite' printed. If you omit WORD, it is read from standard input.\n\n"
+         "one-time token that 'haven invite' printed. If you omit WORD, it is read from standard input.\n"
+         "The command first lists the accounts, packages and files that this machine lacks for the services\n"
+         "of that server, and provides them if you confirm. It never replaces data or edits the network.\n\n"
          "  haven join 192.168.0.1 k3mw9q-7xh4dn-2ytrcp\n",
          command_join_cluster},
+        {"teardown", "", 0, 0, BIT(OPTION_YES) | BIT(OPTION_FORCE) | BIT(OPTION_IF_LAST),
+         "end the cluster, and go back to one server",
+         "Run this command on the server that is to keep the services. It moves all groups there, stops and\n"
+         "disables havend on every node, and starts the services without haven, with their current data and\n"
+         "their virtual IPs. The databases lose haven's accounts and files. If the command is interrupted,\n"
+         "repeat it. Requires root.\n\n"
+         "  haven teardown\n",
+         command_teardown},
         {"disk", "init|show|measure|clear DEVICE [NUMBER]", 2, 3,
          BIT(OPTION_CONFIG) | BIT(OPTION_FORCE) | BIT(OPTION_JSON) | BIT(OPTION_NODES),
          "initialize, inspect or test an arbiter disk",

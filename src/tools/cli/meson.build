@@ -21,11 +21,14 @@ haven_sources = files(
   'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
   'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
   'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/simple_requests.c', 'commands/status.c', 'commands/watch.c',
-  'commands/wait.c', 'join/invite.c', 'join/join_cluster.c', '../../database/mariadb/table_scan.c',
+  'commands/wait.c', 'firewall_open.c', 'tools.c', 'join/accounts.c', 'join/files.c', 'join/invite.c', 'join/join_cluster.c', 'join/needs.c',
+  'join/packages.c', 'join/prepare.c', 'join/receive_files.c', 'teardown/cluster.c', 'teardown/databases.c', 'teardown/former.c',
+  'teardown/server.c', 'teardown/teardown.c',
+  '../../database/mariadb/table_scan.c',
   '../../database/mysql_family/directory.c')
 commands += {'haven': {
   'sources': [haven_sources, revision_h],
   'c_args': release,
-  'dependencies': [agent, base, cluster, config, data_configure, heartbeat, view, firewall, disk_area, mirror_ipc, pill, join, state,
+  'dependencies': [agent, base, cluster, config, data_configure, heartbeat, view, file_tree, firewall, disk_area, mirror_ipc, pill, join, state,
                    monitor, director, import_dep, libhaven_dep],
 }}

@@ -14,12 +14,14 @@
  * A bundle for a witness has its own version, which earlier releases reject. It has no files, and ends with the
  * witness's port u16.
  *
+ * Either bundle can end with the needs: length u32, and the text. Earlier releases ignore them.
+ *
  * Format of a file: path string, mode u16, length u32, and the contents. */
 #define BUNDLE_VERSION         1
 #define BUNDLE_VERSION_WITNESS 2
 #define FLAG_CLUSTER_STARTED   1
 #define FILE_HEADER_SIZE_MAX   (1 + PATH_SIZE + 2 + 4)
-#define BUNDLE_HEADER_SIZE_MAX (5 + 3 * (1 + NAME_SIZE))
+#define BUNDLE_HEADER_SIZE_MAX (9 + 3 * (1 + NAME_SIZE))
 
 static void encode_file(struct writer *w, const struct join_file *f)
 {
@@ -39,7 +41,8 @@ static void decode_file(struct reader *r, struct join_file *f)
 
 uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
 {
-        size_t capacity = BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + bundle->key.size;
+        size_t capacity =
+                BUNDLE_HEADER_SIZE_MAX + FILE_HEADER_SIZE_MAX + bundle->key.size + bundle->needs_size;
         struct writer w;
 
         for (size_t i = 0; i < bundle->file_count; i++)
@@ -59,6 +62,10 @@ uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
                 encode_file(&w, &bundle->file[i]);
         if (bundle->witness_port)
                 writer_put_u16(&w, bundle->witness_port);
+        if (bundle->needs_size > 0) {
+                writer_put_u32(&w, (uint32_t)bundle->needs_size);
+                writer_put_bytes(&w, bundle->needs, bundle->needs_size);
+        }
         *ret_n = (size_t)(w.at - bytes);
         return bytes;
 }
@@ -85,6 +92,10 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_b
                 decode_file(&r, &bundle.file[i]);
         if (r.failed)
                 return -EBADMSG;
+        bundle.needs_size = reader_get_u32(&r);
+        bundle.needs = reader_get_bytes(&r, bundle.needs_size);
+        if (r.failed) /* The bundle of an earlier release ends here. */
+                bundle.needs_size = 0;
         *ret_bundle = bundle;
         return 0;
 }

@@ -28,6 +28,8 @@ struct join_bundle {
         struct join_file key;
         size_t file_count;
         struct join_file file[CONFIG_FILES_MAX];
+        const uint8_t *needs; /* JSON (needs.h) */
+        size_t needs_size;    /* 0 if the bundle has no needs */
 };
 
 /* Serializes the cluster key and the configuration files for a joining node. The caller frees the result.

@@ -198,6 +198,20 @@ static bool perform_handshake(int fd, const char *word, const char *where, struc
         return false;
 }
 
+/* Passes the answer to JOIN_MSG_FETCH_FILES to the parent. */
+static bool relay_files_to_parent(int fd, struct join_keys *keys)
+{
+        for (struct join_message m;;) {
+                if (join_receive_encrypted(fd, keys, JOIN_MESSAGE_SIZE_MAX,
+                                           instant_add(instant_now(), RECEIVE_BUNDLE_TIMEOUT), &m) != 0)
+                        return false;
+                int error = join_ipc_send(JOIN_IPC_FD, m.type, m.bytes, m.size);
+                free(m.bytes);
+                if (error || m.type == JOIN_MSG_FILES_END)
+                        return !error;
+        }
+}
+
 /* Fetches the cluster key and the configuration from the inviting node, passes them to the parent process,
  * and sends back the result of their installation. Returns the exit status. `hello` has the form "HOST
  * ADDRESS PORT": this machine's host name, and the address and port of the inviting node. */
@@ -222,8 +236,11 @@ static int run_join_exchange(const char *word, char *hello)
                         "the connection to %s was lost (%s); run 'haven invite' again on that server", where,
                         strerror(-error));
         join_ipc_send(JOIN_IPC_FD, bundle.type, bundle.bytes, bundle.size);
-        if (bundle.type == JOIN_MSG_BUNDLE && join_ipc_receive(JOIN_IPC_FD, &outcome) == 0)
-                join_send_encrypted(fd, &keys, &outcome, instant_add(instant_now(), HANDSHAKE_TIMEOUT));
+        for (bool continues = bundle.type == JOIN_MSG_BUNDLE; continues;)
+                continues = join_ipc_receive(JOIN_IPC_FD, &outcome) == 0 &&
+                            join_send_encrypted(fd, &keys, &outcome,
+                                                instant_add(instant_now(), HANDSHAKE_TIMEOUT)) == 0 &&
+                            outcome.type == JOIN_MSG_FETCH_FILES && relay_files_to_parent(fd, &keys);
         return EXIT_SUCCESS; /* Nothing is freed, because the process exits. */
 }
 
@@ -249,9 +266,8 @@ static int join_run_client(void)
 #define HELLO_TIMEOUT       span_s(10)
 #define REQUEST_TIMEOUT     span_s(10)
 #define SEND_BUNDLE_TIMEOUT span_s(60)
-/* timeout for the joining machine to install the cluster key and the configuration, and to report the
- * result */
-#define INSTALL_TIMEOUT span_s(120)
+/* The joining machine can wait for its user, and install packages. TCP's keepalive detects that it is gone. */
+#define INSTALL_TIMEOUT span_s(4 * 60 * 60)
 /* The invitation is canceled after this many attempts with a wrong join token. A few are allowed, because a
  * user may enter a mistyped or outdated token. */
 #define WRONG_TOKENS_MAX 5
@@ -316,20 +332,48 @@ static bool forward_request_to_parent(const struct pending_client *client, const
                join_ipc_receive(JOIN_IPC_FD, ret_answer) == 0;
 }
 
-/* Waits until the joining machine reports whether it has installed the cluster key and the configuration, and
- * passes that result to the parent process `haven invite`. */
-static void relay_install_result(struct pending_client *client, struct join_keys *keys)
+/* Passes the answer to JOIN_MSG_FETCH_FILES to the client. Reads the whole answer even after a failure. */
+static bool relay_files_to_client(const struct pending_client *client, struct join_keys *keys)
 {
-        struct join_message outcome;
-        int error = join_receive_encrypted(client->fd, keys, REQUEST_SIZE_MAX * 8,
-                                           instant_add(instant_now(), INSTALL_TIMEOUT), &outcome);
+        struct join_message m = {0};
+        bool good = true;
 
-        if (error || outcome.type != JOIN_MSG_INSTALL_RESULT)
-                join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, client->address);
-        else
-                join_ipc_send(JOIN_IPC_FD, JOIN_MSG_INSTALL_RESULT, outcome.bytes, outcome.size);
-        if (!error)
-                free(outcome.bytes);
+        while (m.type != JOIN_MSG_FILES_END) {
+                if (join_ipc_receive(JOIN_IPC_FD, &m) != 0)
+                        return false;
+                good = good && join_send_encrypted(client->fd, keys, &m,
+                                                   instant_add(instant_now(), SEND_BUNDLE_TIMEOUT)) == 0;
+                free(m.bytes);
+        }
+        return good;
+}
+
+/* Returns false on a timeout, or if the parent has exited. */
+static bool wait_for_client(const struct pending_client *client)
+{
+        struct pollfd p[] = {{.fd = client->fd, .events = POLLIN}, {.fd = JOIN_IPC_FD, .events = POLLIN}};
+
+        return poll(p, 2, (int)span_to_ms(INSTALL_TIMEOUT)) > 0 && !p[1].revents;
+}
+
+/* Serves the joining machine until it reports whether it has installed the cluster key and the configuration, and
+ * passes that result to the parent process `haven invite`. */
+static void relay_installation(const struct pending_client *client, struct join_keys *keys)
+{
+        struct join_message m;
+
+        while (wait_for_client(client) &&
+               join_receive_encrypted(client->fd, keys, JOIN_MESSAGE_SIZE_MAX,
+                                      instant_add(instant_now(), SEND_BUNDLE_TIMEOUT), &m) == 0) {
+                bool is_sent = (m.type == JOIN_MSG_INSTALL_RESULT || m.type == JOIN_MSG_FETCH_FILES) &&
+                               join_ipc_send(JOIN_IPC_FD, m.type, m.bytes, m.size) == 0;
+                free(m.bytes);
+                if (is_sent && m.type == JOIN_MSG_INSTALL_RESULT)
+                        return;
+                if (!is_sent || !relay_files_to_client(client, keys))
+                        break;
+        }
+        join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, client->address);
 }
 
 static void serve_client(struct join_listener *l, struct pending_client *client)
@@ -358,7 +402,7 @@ static void serve_client(struct join_listener *l, struct pending_client *client)
                 if (l->finished && error)
                         join_ipc_send_text(JOIN_IPC_FD, JOIN_MSG_CONNECTION_LOST, client->address);
                 else if (l->finished)
-                        relay_install_result(client, &keys);
+                        relay_installation(client, &keys);
         }
         free(host.bytes);
         free(given.bytes);

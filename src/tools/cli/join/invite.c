@@ -19,16 +19,20 @@
 #include "tools/cli/connection.h"
 #include "tools/cli/join/bundle.h"
 #include "tools/cli/join/config_edit.h"
+#include "tools/cli/join/files.h"
 #include "tools/cli/join/ipc.h"
 #include "tools/cli/join/join.h"
+#include "tools/cli/join/needs.h"
 #include "tools/cli/join/token.h"
 #include "tools/cli/json_result.h"
 #include "tools/cli/offline.h"
+#include "tools/cli/tools.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
+#include <netinet/tcp.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,7 +50,11 @@ struct invitation {
         int self;
         /* the invited node, as an index into `config->node`; -1 admits any configured node */
         int invited_node;
-        bool for_witness; /* The invited machine becomes the witness instead of a node. */
+        bool for_witness;               /* The invited machine becomes the witness instead of a node. */
+        const struct join_offer *offer; /* NULL for `haven invite` */
+        json_t *needs;                  /* NULL if this machine cannot describe them */
+        char guest[IP_TEXT_SIZE];       /* the address that has used the token, or "" */
+        bool was_interrupted;           /* The guest's last attempt has not succeeded. */
         int listen_fd;
         span lifetime;
         char address[IP_TEXT_SIZE + 12]; /* this node's address, as the user must type it for `haven join` */
@@ -310,8 +318,11 @@ static uint8_t *invite_build_bundle(const struct invitation *invite, int node, s
 {
         const struct config *c = invite->config;
         struct join_bundle bundle = {.cluster_started = invite_is_cluster_started(invite)};
+        auto_free char *needs = json_dumps(invite->needs, JSON_COMPACT);
         uint8_t *bytes = NULL;
 
+        bundle.needs = (const uint8_t *)needs;
+        bundle.needs_size = needs ? strlen(needs) : 0;
         text_copy(bundle.cluster, sizeof(bundle.cluster), c->cluster);
         text_copy(bundle.inviter, sizeof(bundle.inviter), c->node[invite->self].name);
         if (invite->for_witness)
@@ -336,13 +347,19 @@ static uint8_t *invite_build_bundle(const struct invitation *invite, int node, s
 
 /* Answers a join request `asks`, which has the form "HOST ADDRESS". Sends either the cluster key and the
  * configuration, or a refusal. Returns the index of the admitted node, or -1. */
-static int answer_join_request(const struct invitation *invite, int fd, char *asks)
+static int answer_join_request(struct invitation *invite, int fd, char *asks)
 {
         const char *host = text_sanitize(strsep(&asks, " "));
         char why[640];
         size_t n = 0;
 
+        const char *address = asks ? asks : "";
         int node = invite_authorize_host(invite, host, why, sizeof(why));
+        if (invite->guest[0] && strcmp(invite->guest, address) != 0) {
+                snprintf(why, sizeof(why), "the token has been used from the address %s; ask for a new one",
+                         invite->guest);
+                node = -1;
+        }
         uint8_t *bytes = node < 0 ? NULL : invite_build_bundle(invite, node, &n);
         if (node >= 0 && !bytes)
                 snprintf(why, sizeof(why),
@@ -356,7 +373,21 @@ static int answer_join_request(const struct invitation *invite, int fd, char *as
         join_ipc_send(fd, JOIN_MSG_BUNDLE, bytes, n);
         sodium_memzero(bytes, n);
         free(bytes);
+        text_copy(invite->guest, sizeof(invite->guest), address);
+        if (invite->offer && !invite->for_witness)
+                printf("%s is being prepared; see its terminal\n", host);
         return node;
+}
+
+/* Sends only what the needs offer. */
+static void answer_file_request(const struct invitation *invite, int fd, const char *text)
+{
+        json_auto_t *request = json_loads(text, 0, NULL), *roots = json_object();
+
+        SET_FOREACH (json_object_get(invite->needs, "roots"), root)
+                if (json_object_get(request, root))
+                        set_add(roots, root);
+        join_send_files(fd, roots, json_object_get(invite->needs, "replicated"));
 }
 
 /* --- after the new server has joined --- */
@@ -435,14 +466,14 @@ static enum cli_status complete_join(const struct invitation *invite, int node)
                 runs = activate_new_config(invite, &everywhere);
                 print_peer_update_instructions(invite, node, runs, everywhere);
         }
-        if (!runs || !led)
+        if (!invite->offer && (!runs || !led))
                 join_print_next_steps(!join_has_persistent_state());
         return CLI_OK;
 }
 
 /* --- waiting --- */
 
-static enum cli_status wait_for_joining_node(const struct invitation *invite, int fd)
+static enum cli_status wait_for_joining_node(struct invitation *invite, int fd)
 {
         enum cli_status status = CLI_FAILED;
         char duration[DURATION_TEXT_SIZE];
@@ -454,7 +485,13 @@ static enum cli_status wait_for_joining_node(const struct invitation *invite, in
                 if (join_ipc_receive(fd, &m) != 0)
                         return cli_fail(
                                 "haven-join exited unexpectedly; the invitation is canceled; run 'haven invite' again");
+                if (m.type == JOIN_MSG_FETCH_FILES) {
+                        answer_file_request(invite, fd, (const char *)m.bytes);
+                        continue;
+                }
                 char *text = text_sanitize((char *)m.bytes);
+                invite->was_interrupted =
+                        m.type == JOIN_MSG_CONNECTION_LOST || (m.type == JOIN_MSG_INSTALL_RESULT && text[0]);
                 over = m.type != JOIN_MSG_WRONG_TOKEN && m.type != JOIN_MSG_REQUEST;
                 if (m.type == JOIN_MSG_WRONG_TOKEN)
                         fprintf(stderr,
@@ -464,6 +501,10 @@ static enum cli_status wait_for_joining_node(const struct invitation *invite, in
                         node = answer_join_request(invite, fd, text);
                 else if (m.type == JOIN_MSG_INSTALL_RESULT && node >= 0 && !text[0])
                         status = complete_join(invite, node);
+                else if (invite->was_interrupted && invite->offer)
+                        printf("%s has not joined: %s\nWaiting for that server to repeat the same command.\n",
+                               invite->guest,
+                               m.type == JOIN_MSG_CONNECTION_LOST ? "the connection was lost" : text);
                 else if (m.type == JOIN_MSG_INSTALL_RESULT)
                         cli_fail(
                                 "the new server could not join: %s; for details, see the output of 'haven join' on that server",
@@ -482,6 +523,15 @@ static enum cli_status wait_for_joining_node(const struct invitation *invite, in
                                 "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
         }
         return status;
+}
+
+/* Accepted connections inherit these options, which detect within 15 s that the peer has lost its power. */
+static void enable_keepalive(int fd)
+{
+        (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){5}, sizeof(int));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){2}, sizeof(int));
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){5}, sizeof(int));
 }
 
 /* Opens the listening socket, bound to this node's first address only. The TCP port has the same number as
@@ -504,6 +554,7 @@ static enum cli_status open_listener(struct invitation *invite)
         /* Errors are ignored here, because bind() below then fails too and is checked. */
         vrf_bind(invite->listen_fd, vrf_for_local_address(own));
         setsockopt(invite->listen_fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
+        enable_keepalive(invite->listen_fd);
         for (uint16_t port = invite->config->port;; port = 0) {
                 size = ip_to_sockaddr(own, port, &address);
                 error = bind(invite->listen_fd, (struct sockaddr *)&address, size) == -1 ? errno : 0;
@@ -548,26 +599,55 @@ static void print_join_command(const struct invitation *invite, const char *word
         cli_result_print_progress(json_pack("{s:s, s:s}", "address", invite->address, "token", word));
 }
 
-static enum cli_status run_invitation(struct invitation *invite)
+/* haven-join sends one bundle, and then exits. */
+static enum cli_status serve_attempt(struct invitation *invite, const char *word)
 {
-        char duration[24], word[JOIN_TOKEN_SIZE];
+        char duration[24];
         char *argv[] = {"haven-join", "listen", duration, NULL};
         pid_t pid;
 
-        if (open_listener(invite) != CLI_OK)
-                return CLI_FAILED;
+        invite->was_interrupted = false;
         snprintf(duration, sizeof(duration), "%" PRId64 "us", invite->lifetime.us);
         int fd = join_start_helper(argv, invite->listen_fd, &pid);
-        close(invite->listen_fd);
         if (fd < 0)
                 return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
                                 strerror(-fd));
-        join_token_generate(word);
         join_ipc_send_text(fd, JOIN_MSG_TOKEN, word);
-        print_join_command(invite, word);
-        sodium_memzero(word, sizeof(word));
+        if (!invite->guest[0])
+                print_join_command(invite, word);
         enum cli_status status = wait_for_joining_node(invite, fd);
         join_stop_helper(fd, pid);
+        return status;
+}
+
+/* `haven invite` also works where the needs are unknown, as it does with an earlier release on the new server. */
+static bool collect_needs(struct invitation *invite)
+{
+        const struct config *planned = invite->offer ? invite->offer->planned : invite->config;
+
+        json_decref(invite->needs);
+        invite->needs = invite->for_witness                    ? join_collect_witness_needs(planned)
+                        : tool_has_systemd() && geteuid() == 0 ? join_collect_needs(planned)
+                                                               : NULL;
+        if (invite->offer && invite->offer->starts_havend)
+                json_object_set_new(invite->needs, "is_setup", json_true());
+        return invite->needs || !invite->offer;
+}
+
+static enum cli_status run_invitation(struct invitation *invite)
+{
+        enum cli_status status;
+        char word[JOIN_TOKEN_SIZE];
+
+        if (!collect_needs(invite) || open_listener(invite) != CLI_OK)
+                return CLI_FAILED;
+        invite->guest[0] = '\0';
+        join_token_generate(word);
+        do
+                status = serve_attempt(invite, word);
+        while (invite->offer && invite->was_interrupted);
+        sodium_memzero(word, sizeof(word));
+        close(invite->listen_fd);
         return status;
 }
 
@@ -592,6 +672,37 @@ static enum cli_status ensure_cluster_key(const struct invitation *invite)
         }
         key_wipe(&keys);
         return error ? cli_fail("%s", why) : CLI_OK;
+}
+
+static void free_invitation(struct invitation *invite)
+{
+        config_free(invite->config);
+        json_decref(invite->needs);
+        free(invite->old_text);
+        free(invite->text);
+}
+
+enum cli_status join_invite(const struct arguments *a, const struct join_offer *offer)
+{
+        struct invitation invite = {.socket = a->socket,
+                                    .path = cli_default_config_path(),
+                                    .config = cli_load_config_file(NULL),
+                                    .invited_node = -1,
+                                    .for_witness = !offer->node,
+                                    .offer = offer,
+                                    .lifetime =
+                                            offer->lifetime.us ? offer->lifetime : INVITE_LIFETIME_DEFAULT};
+        enum cli_status status = CLI_FAILED;
+        char self[NAME_SIZE];
+
+        if (invite.config && sodium_init() != -1 && cli_get_local_node_name(a, invite.config, self) &&
+            (!offer->node || select_named_node(&invite, offer->node, NULL, 0) == CLI_OK) &&
+            ensure_cluster_key(&invite) == CLI_OK) {
+                invite.self = config_find_node(invite.config, self);
+                status = cli_result_mark_changed_if_ok(run_invitation(&invite));
+        }
+        free_invitation(&invite);
+        return status;
 }
 
 enum cli_status command_invite(const struct command *command, const struct arguments *a)
@@ -621,8 +732,6 @@ enum cli_status command_invite(const struct command *command, const struct argum
                         status = run_invitation(&invite);
                 }
         }
-        config_free(invite.config);
-        free(invite.old_text);
-        free(invite.text);
+        free_invitation(&invite);
         return status;
 }

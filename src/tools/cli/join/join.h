@@ -2,11 +2,24 @@
  * to the unprivileged helper haven-join. */
 #pragma once
 
+#include "config/config.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/join/ipc.h"
 
 #include <stdbool.h>
 #include <sys/types.h>
+
+/* An invitation by `haven setup`. */
+struct join_offer {
+        const char *node;             /* A node of the installed configuration, or NULL for the witness. */
+        const struct config *planned; /* The configuration from which the needs (needs.h) are derived. */
+        bool starts_havend;
+        span lifetime; /* Zero for the default. */
+};
+
+/* Prints the command for the other machine, and returns when that machine has joined. After a failed or interrupted
+ * attempt, the token stays valid for the same address. Creates the cluster key if it is missing. */
+enum cli_status join_invite(const struct arguments *a, const struct join_offer *offer);
 
 /* Starts haven-join, which exits when the calling process does. `listening` is a listening socket that the
  * helper inherits as descriptor 4, or -1 if there is none. Returns the caller's end of a socket pair that is

@@ -3,19 +3,24 @@
 #include "tools/cli/connection.h"
 
 #include "base/child/connect.h"
-#include "base/child/process.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/json.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "config/witness_config.h"
 #include "state/paths.h"
 #include "state/state_file.h"
+#include "tools/cli/firewall_open.h"
 #include "tools/cli/join/bundle.h"
 #include "tools/cli/join/install.h"
 #include "tools/cli/join/join.h"
+#include "tools/cli/join/prepare.h"
 #include "tools/cli/join/token.h"
 #include "tools/cli/json_result.h"
 #include "tools/cli/offline.h"
+#include "tools/cli/teardown/former.h"
+#include "tools/cli/tools.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -26,6 +31,8 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define WITNESS_STATE_DIRECTORY PATH_STATE_DEFAULT "-witness"
 
 /* --- Shared with `haven invite` --- */
 
@@ -120,6 +127,13 @@ static int resolve_local_path(const char *first, const char *name, char path[sta
 
 struct install_context {
         const struct join_bundle *bundle;
+        const json_t *needs;  /* NULL if the bundle has none */
+        int fd;               /* to haven-join */
+        const json_t *status; /* NULL unless havend is running */
+        bool is_confirmed;
+        bool is_setup;
+        bool is_prepared; /* The needs have been provided, at least in part. */
+        bool had_same_config;
         struct join_undo_log undo_log;
         struct config *config;
         /* this machine already had the same cluster key, so any persistent state here belongs to this
@@ -187,8 +201,11 @@ static bool move_old_cluster_state_to_backup(struct install_context *install)
 {
         static const char *const names[] = {PATH_CLUSTER_STATE, "watch"};
         char path[PATH_SIZE];
+        /* The key outlives `haven teardown`, which cannot reach a node that is offline. */
+        bool is_new_cluster =
+                install->is_setup && !install->bundle->cluster_started && !install->had_same_config;
 
-        for (size_t i = 0; !install->had_same_key && i < ARRAY_SIZE(names); i++) {
+        for (size_t i = 0; (!install->had_same_key || is_new_cluster) && i < ARRAY_SIZE(names); i++) {
                 path_join(CLI_STATE_DIR, names[i], path);
                 int error = join_move_to_backup(&install->undo_log, path);
                 if (error)
@@ -217,6 +234,8 @@ static void print_services_not_to_enable(const struct install_context *install)
                      r++) {
                         if (r->kind == RESOURCE_SERVICE)
                                 printf("%s%s", before, r->name);
+                        else if (resource_kind_is_database(r->kind) && former_database_unit(r)[0])
+                                printf("%s%s", before, former_database_unit(r));
                         else if (resource_kind_is_database(r->kind))
                                 printf("%sthe server of %s %s", before, config_resource_type_name(r->kind),
                                        r->name);
@@ -272,70 +291,148 @@ static bool install_witness_files(struct install_context *install)
 }
 
 /* A witness reads its configuration only when it starts. Its votes are on disk, so a restart is safe. */
-static enum cli_status start_witness(const struct join_bundle *b)
+static bool start_witness(struct install_context *install)
 {
-        char *argv[] = {"/bin/sh", "-c",
-                        "systemctl --quiet enable haven-witness && systemctl restart haven-witness", NULL};
+        const struct join_bundle *b = install->bundle;
+        const json_t *nodes = json_object_get(install->needs, "nodes");
+        const char *votes = PATH_FORMAT(WITNESS_STATE_DIRECTORY "/%s.witness", b->cluster);
 
         printf("this machine is now the witness of cluster %s; the nodes must reach its UDP port %u\n",
                b->cluster, b->witness_port);
-        fflush(stdout);
-        if (access("/run/systemd/system", F_OK) != 0)
+        if (!tool_has_systemd()) {
                 puts("next, start or restart on this machine: havend --witness");
-        else if (child_wait(child_spawn(&(struct child_spawn){.argv = argv})) != 0)
-                return cli_fail("cannot start the witness; see 'journalctl -u haven-witness'");
-        else
-                puts("started haven-witness.service, and enabled it");
-        return CLI_OK;
+                return true;
+        }
+        if (nodes && (install->is_setup || install->is_confirmed) &&
+            !firewall_open_witness_port(b->cluster, nodes, b->witness_port))
+                return set_install_error(install, "the port cannot be opened in the firewall");
+        /* A new cluster must not inherit the state of one that `haven teardown` has ended. */
+        if (install->is_setup && !b->cluster_started && access(votes, F_OK) == 0 &&
+            (!TOOL_RUN("systemctl", "stop", "haven-witness") ||
+             join_move_to_backup(&install->undo_log, votes) != 0))
+                return set_install_error(install, "%s cannot be renamed", votes);
+        if (!TOOL_RUN("systemctl", "enable", "haven-witness") ||
+            !TOOL_RUN("systemctl", "restart", "haven-witness"))
+                return set_install_error(install,
+                                         "the witness does not start; see 'journalctl -u haven-witness'");
+        puts("started haven-witness.service, and enabled it");
+        return true;
 }
 
-/* --- installing either role --- */
+/* --- becoming a node --- */
 
-static bool install_node_files(struct install_context *install, bool is_node)
+static bool provide_needs(struct install_context *install)
 {
-        if (is_node)
+        if (!json_object_get(install->needs, "configuration") || !tool_has_systemd())
+                return !install->is_setup ||
+                       set_install_error(install, "'haven setup' requires systemd on both servers");
+        enum join_preparation result = join_prepare_node(install->fd, install->needs,
+                                                         install->bundle->inviter, install->is_confirmed);
+        install->is_prepared = result != JOIN_DECLINED;
+        if (result == JOIN_PREPARATION_FAILED)
+                return set_install_error(
+                        install,
+                        "this machine could not be prepared; correct the error above, and repeat the command");
+        return install->is_prepared || !install->is_setup ||
+               set_install_error(install, "the changes were not confirmed");
+}
+
+/* An earlier join has started havend, and `haven setup` was interrupted before this node could run a group. */
+static bool is_repeated_setup(const struct install_context *install)
+{
+        auto_config struct config *c = config_load(cli_default_config_path(), NULL, NULL);
+        const json_t *view = json_object_get(install->status, "view"),
+                     *groups = json_object_get(view, "groups");
+
+        for (size_t i = 0; i < json_array_size(groups); i++)
+                if (json_has_string(json_array_get(groups, i), "node", json_get_string(view, "self")))
+                        return false;
+        return install->is_setup && c &&
+               file_has_content(c->key_path, install->bundle->key.bytes, install->bundle->key.size);
+}
+
+static bool install_node_files(struct install_context *install)
+{
+        const struct join_file *main = &install->bundle->file[0];
+
+        install->had_same_config = file_has_content(cli_default_config_path(), main->bytes, main->size);
+        if (install->status && !is_repeated_setup(install))
                 return set_install_error(
                         install,
                         "havend is running, so this machine is already a cluster node; stop havend before joining another cluster");
+        if (!provide_needs(install))
+                return false;
+        if (install->status && !TOOL_RUN("systemctl", "stop", "havend"))
+                return set_install_error(install, "havend cannot be stopped");
         return install_config_files(install) && install_cluster_key(install) &&
                move_old_cluster_state_to_backup(install) && check_installed_config(install);
 }
 
+static bool start_node(struct install_context *install)
+{
+        const struct join_bundle *b = install->bundle;
+        bool needs_init = !b->cluster_started && !join_has_persistent_state();
+        char why[STATE_ERROR_SIZE];
+
+        printf("this machine is now node %s of cluster %s\n", b->node, b->cluster);
+        for (size_t i = 0; i < install->undo_log.count; i++)
+                if (install->undo_log.entry[i].backup_path[0])
+                        printf("the previous %s was saved as %s\n", install->undo_log.entry[i].path,
+                               install->undo_log.entry[i].backup_path);
+        if (!install->is_setup) {
+                print_services_not_to_enable(install);
+                join_print_next_steps(needs_init);
+                return true;
+        }
+        if (needs_init && state_init(CLI_STATE_DIR, b->node, true, why) != 0)
+                return set_install_error(install, "%s", why);
+        if (!TOOL_RUN("systemctl", "enable", "havend") || !TOOL_RUN("systemctl", "start", "havend"))
+                return set_install_error(install, "havend does not start; see 'journalctl -u havend'");
+        printf("started havend; the set-up continues on %s\n", b->inviter);
+        return true;
+}
+
+/* --- installing either role --- */
+
 /* Only the bundle shows the role. A node of one cluster can be the witness of another. */
-static enum cli_status install_bundle(const struct join_message *m, int fd, bool is_node)
+static enum cli_status install_bundle(const struct join_message *m, int fd, const struct arguments *a)
 {
         struct join_bundle bundle;
-        struct install_context install = {.bundle = &bundle};
 
         if (join_bundle_decode(m->bytes, m->size, &bundle) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
-        bool good =
-                bundle.witness_port ? install_witness_files(&install) : install_node_files(&install, is_node);
-        if (!good)
+        json_auto_t *needs = bundle.needs_size
+                                     ? json_loadb((const char *)bundle.needs, bundle.needs_size, 0, NULL)
+                                     : NULL,
+                    *status = cli_request_quietly(a->socket, "status");
+        struct install_context install = {.bundle = &bundle,
+                                          .needs = needs,
+                                          .fd = fd,
+                                          .status = status,
+                                          .is_confirmed = a->given[OPTION_YES],
+                                          .is_setup = json_get_bool(needs, "is_setup")};
+        bool is_installed =
+                bundle.witness_port ? install_witness_files(&install) : install_node_files(&install);
+        if (is_installed)
+                cli_result_mark_changed();
+        else
                 join_undo_install(&install.undo_log);
+        bool good = is_installed && (bundle.witness_port ? start_witness(&install) : start_node(&install));
         join_ipc_send_text(fd, JOIN_MSG_INSTALL_RESULT, install.error);
-        if (!good) {
-                config_free(install.config);
-                return cli_fail("cannot join, and nothing was changed on this machine: %s", install.error);
-        }
-        cli_result_mark_changed();
-        if (bundle.witness_port)
-                return start_witness(&bundle);
-        printf("this machine is now node %s of cluster %s\n", bundle.node, bundle.cluster);
-        for (size_t i = 0; i < install.undo_log.count; i++)
-                if (install.undo_log.entry[i].backup_path[0])
-                        printf("the previous %s was saved as %s\n", install.undo_log.entry[i].path,
-                               install.undo_log.entry[i].backup_path);
-        print_services_not_to_enable(&install);
-        join_print_next_steps(!bundle.cluster_started && !join_has_persistent_state());
         config_free(install.config);
-        return CLI_OK;
+        if (good)
+                return CLI_OK;
+        return cli_fail("cannot join%s: %s",
+                        is_installed || install.is_prepared ? ""
+                                                            : ", and nothing was changed on this machine",
+                        install.error);
 }
 
 /* --- the command --- */
 
-static enum cli_status fetch_and_install_bundle(const char *word, const char *hello, bool is_node)
+static enum cli_status fetch_and_install_bundle(const char *word, const char *hello,
+                                                const struct arguments *a)
 {
         char *argv[] = {"haven-join", "call", NULL};
         struct join_message m;
@@ -352,7 +449,7 @@ static enum cli_status fetch_and_install_bundle(const char *word, const char *he
         if (error) {
                 status = cli_fail("haven-join exited unexpectedly");
         } else {
-                status = m.type == JOIN_MSG_BUNDLE ? install_bundle(&m, fd, is_node)
+                status = m.type == JOIN_MSG_BUNDLE ? install_bundle(&m, fd, a)
                                                    : cli_fail("%s", text_sanitize((char *)m.bytes));
                 sodium_memzero(m.bytes, m.size);
                 free(m.bytes);
@@ -364,7 +461,6 @@ static enum cli_status fetch_and_install_bundle(const char *word, const char *he
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a)
 {
         char word[JOIN_TOKEN_SIZE], hello[HOST_NAME_MAX + 300];
-        json_auto_t *runs = cli_request_quietly(a->socket, "status");
 
         if (geteuid() != 0)
                 return cli_fail("only root can join a cluster; try again with sudo");
@@ -378,7 +474,7 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         if (!read_join_token(a, word))
                 return cli_fail(
                         "the token is mistyped; compare it with the command that 'haven invite' printed");
-        enum cli_status status = fetch_and_install_bundle(word, hello, runs != NULL);
+        enum cli_status status = fetch_and_install_bundle(word, hello, a);
         sodium_memzero(word, sizeof(word));
         return status;
 }

@@ -1,0 +1,171 @@
+/* Runs system tools (tools.h). */
+#include "tools/cli/tools.h"
+
+#include "base/child/environment.h"
+#include "base/child/run.h"
+#include "base/cleanup.h"
+#include "base/parse.h"
+#include "base/system/memory_file.h"
+#include "config/parser/syntax_tree.h"
+#include "tools/cli/json_result.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+static bool append_output(void *stream, const char *bytes, size_t n)
+{
+        return fwrite(bytes, 1, n, stream) == n;
+}
+
+/* Stores the output unless `ret_output` is NULL. env(1) searches the path of the default environment. */
+static bool execute(const char *const *argv, const json_t *more, struct child_run run, char **ret_output)
+{
+        size_t count = 0, size;
+
+        while (argv[count])
+                count++;
+        auto_free const char **all = config_xcalloc(count + json_object_size(more) + 2, sizeof(*all));
+        all[0] = "/usr/bin/env";
+        memcpy(all + 1, argv, count * sizeof(*all));
+        SET_FOREACH (more, word)
+                all[++count] = word;
+        FILE *output = ret_output ? memory_stream_open(ret_output, &size) : NULL;
+        run.argv = (char *const *)all;
+        run.limit = SPAN_FOREVER;
+        run.on_output = output ? append_output : NULL;
+        run.user = output;
+        fflush(stdout);
+        bool good = (more && json_object_size(more) == 0) || (child_run(&run) == 0 && run.status == 0);
+        if (output)
+                fclose(output);
+        return good;
+}
+
+static bool execute_and_report(const char *const *argv, const json_t *more, int input)
+{
+        auto_free char *output = NULL;
+
+        if (execute(argv, more, (struct child_run){.errors = true, .input = input}, &output))
+                return true;
+        fputs(output, stderr);
+        cli_fail("'%s %s' has failed", argv[0], argv[1] ? argv[1] : "");
+        return false;
+}
+
+bool tool_run(const char *const *argv, const json_t *more)
+{
+        return execute_and_report(argv, more, 0);
+}
+
+bool tool_run_with_input(const char *const *argv, const char *input)
+{
+        auto_close int fd = memory_file_create("input", input, strlen(input));
+
+        if (fd < 0)
+                cli_fail("cannot run %s: %s", argv[0], strerror(-fd));
+        return fd >= 0 && execute_and_report(argv, NULL, fd);
+}
+
+/* The caller's environment can name a proxy. */
+static char **copy_environment_with_standard_path(void)
+{
+        size_t count = 0, used = 1;
+
+        while (environ[count])
+                count++;
+        char **copy = config_xcalloc(count + 2, sizeof(*copy));
+        copy[0] = CHILD_PATH_VARIABLE;
+        for (size_t i = 0; i < count; i++)
+                if (!text_starts_with(environ[i], "PATH="))
+                        copy[used++] = environ[i];
+        return copy;
+}
+
+bool tool_run_visibly(const char *const *argv, const json_t *more)
+{
+        auto_free char **environment = copy_environment_with_standard_path();
+
+        return execute(argv, more, (struct child_run){.foreground = true, .env = environment}, NULL);
+}
+
+bool tool_test(const char *const *argv)
+{
+        return execute(argv, NULL, (struct child_run){0}, NULL);
+}
+
+char *tool_read(const char *const *argv, const json_t *more)
+{
+        char *output = NULL;
+
+        (void)execute(argv, more, (struct child_run){0}, &output);
+        return output;
+}
+
+char *tool_read_with_input(const char *const *argv, const char *input)
+{
+        auto_close int fd = memory_file_create("input", input, strlen(input));
+        char *output = NULL;
+
+        (void)execute(argv, NULL, (struct child_run){.input = fd < 0 ? 0 : fd}, &output);
+        return output;
+}
+
+void set_add(json_t *set, const char *member)
+{
+        if (!json_object_get(set, member))
+                json_object_set_new(set, member, json_true());
+}
+
+void set_add_words(json_t *set, const char *text)
+{
+        auto_free char *copy = config_xstrdup(text);
+        char *rest;
+
+        for (const char *word = strtok_r(copy, " \n", &rest); word; word = strtok_r(NULL, " \n", &rest))
+                set_add(set, word);
+}
+
+void set_print(const char *prefix, const json_t *set)
+{
+        const char *separator = " ";
+
+        if (json_object_size(set) == 0)
+                return;
+        fputs(prefix, stdout);
+        SET_FOREACH (set, member) {
+                printf("%s%s", separator, member);
+                separator = ", ";
+        }
+        putchar('\n');
+}
+
+bool tool_has_systemd(void)
+{
+        return access("/run/systemd/system", F_OK) == 0;
+}
+
+json_t *tool_show_unit(const char *unit, const char *properties)
+{
+        auto_free char *text = TOOL_READ("systemctl", "show", "--property", properties, "--", unit);
+        json_t *values = json_object();
+
+        for (char *rest = text, *value; (value = strsep(&rest, "\n"));) {
+                const char *name = strsep(&value, "=");
+                if (value)
+                        json_object_set_new(values, name, json_string(value));
+        }
+        return values;
+}
+
+bool tool_confirm(const char *question)
+{
+        char answer[64];
+
+        if (!isatty(STDIN_FILENO))
+                return false;
+        cli_print_prompt(stdout, "%s [y/N] ", question);
+        if (!fgets(answer, sizeof(answer), stdin))
+                return false;
+        answer[strcspn(answer, " \r\n")] = '\0';
+        return TEXT_IS_ONE_OF_NOCASE(answer, "y", "yes");
+}
