@@ -414,7 +414,7 @@ unchanged.
 *invite* [_NODE_ [_ADDRESS_...]] *--witness*
 	Invites the machine that the section *arbiter witness* names. With _NODE_, invites that node first. On the witness, *haven join* stores
 	the key as _/etc/haven/CLUSTER.key_, adds the cluster to _witness.conf_, and enables and restarts *haven-witness.service*. It refuses to
-	replace another key.
+	replace another key, unless *haven setup* has invited it and no node uses that key.
 
 *join* [*-y*|*--yes*] _ADDRESS_ [_WORD_]
 	Fetches the configuration and the key from the inviting server, validates and installs them, and prints the next steps. The token _WORD_
@@ -469,8 +469,8 @@ Ports
 	a unit, such as a *process* or a *director*, stop. The command refuses a *drbd*, *filesystem* or *gluster* section.
 
 	The databases lose haven's accounts, slots, files and binary logs. On the other nodes, each database's directory is renamed, so that no
-	server starts on outdated data. The configuration, the state directory and the quarantines of mirrors are renamed too. All these names
-	end with .before-teardown. The backing stores of volumes and haven's firewall rules are deleted. The key stays.
+	server starts on outdated data. The configuration, the key, the state and the quarantines of mirrors are renamed too. All these names
+	end with .before-teardown. The backing stores of volumes and haven's firewall rules are deleted.
 
 	The node needs a quorum. *--force* accepts this node's data for a group that is stopped or in maintenance, and a node that is offline in
 	a cluster with a weak arbiter.

@@ -13,7 +13,9 @@ helpers += {'haven-join': {
   'link_with': sandbox_lib,
 }}
 
-haven_sources = files(
+join_file_sources = files('join/files.c', 'join/receive_files.c', 'tools.c')
+
+haven_sources = join_file_sources + files(
   'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'json_result.c', 'lvs_format.c',
   'main.c', 'commands/setup.c', 'probe_once.c', 'service_watch.c', 'check/obstacles.c', 'check/volume.c', 'agents/agents.c', 'check/against_running.c',
   'check/databases.c', 'check/director.c', 'check/machine.c', 'check/source_address.c', 'check/state.c', 'check/units.c',
@@ -21,8 +23,8 @@ haven_sources = files(
   'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
   'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
   'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/simple_requests.c', 'commands/status.c', 'commands/watch.c',
-  'commands/wait.c', 'firewall_open.c', 'tools.c', 'join/accounts.c', 'join/files.c', 'join/invite.c', 'join/join_cluster.c', 'join/needs.c',
-  'join/packages.c', 'join/prepare.c', 'join/receive_files.c', 'teardown/cluster.c', 'teardown/databases.c', 'teardown/former.c',
+  'commands/wait.c', 'firewall_open.c', 'join/accounts.c', 'join/invite.c', 'join/join_cluster.c', 'join/needs.c',
+  'join/packages.c', 'join/prepare.c', 'teardown/cluster.c', 'teardown/databases.c', 'teardown/former.c',
   'teardown/server.c', 'teardown/teardown.c',
   '../../database/mariadb/table_scan.c',
   '../../database/mysql_family/directory.c')

@@ -214,6 +214,25 @@ static void witness_bundle_matches_its_sample(void **state)
         free(bytes);
 }
 
+static void bundle_with_needs_matches_its_sample(void **state)
+{
+        static const char sample[] =
+                "\1\0\4shop\4web1\4web2\0\1\200\0\0\0\0041 ab\1\0\1\244\0\0\0\1#\0\0\0\21{\"is_setup\":true}";
+        const size_t needs_size = 17, size = sizeof(sample) - 1;
+        struct join_bundle bundle;
+        size_t n;
+
+        assert_int_equal(join_bundle_decode((const uint8_t *)sample, size, &bundle), 0);
+        assert_int_equal(bundle.needs_size, needs_size);
+        assert_memory_equal(bundle.needs, "{\"is_setup\":true}", needs_size);
+        uint8_t *bytes = join_bundle_encode(&bundle, &n);
+        assert_int_equal(n, size);
+        assert_memory_equal(bytes, sample, n);
+        free(bytes);
+        assert_int_equal(join_bundle_decode((const uint8_t *)sample, size - needs_size - 4, &bundle), 0);
+        assert_int_equal(bundle.needs_size, 0);
+}
+
 /* --- a node more in a file --- */
 
 static void print_mistake(void *user, const char *file, int line, const char *text)
@@ -340,6 +359,7 @@ int main(void)
                 cmocka_unit_test(flipped_bit_is_rejected),
                 cmocka_unit_test(partial_bundle_is_rejected),
                 cmocka_unit_test(witness_bundle_matches_its_sample),
+                cmocka_unit_test(bundle_with_needs_matches_its_sample),
                 cmocka_unit_test(node_is_inserted_into_the_configuration),
                 cmocka_unit_test(files_are_installed_and_rolled_back),
         };

@@ -2,6 +2,7 @@
  * helper haven-join (helper_main.c) handles the network. */
 #include "tools/cli/connection.h"
 
+#include "api/view_json.h"
 #include "base/child/connect.h"
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -33,6 +34,7 @@
 #include <unistd.h>
 
 #define WITNESS_STATE_DIRECTORY PATH_STATE_DEFAULT "-witness"
+#define WITNESS_IDLE_TIME       span_s(5)
 
 /* --- Shared with `haven invite` --- */
 
@@ -133,7 +135,6 @@ struct install_context {
         bool is_confirmed;
         bool is_setup;
         bool is_prepared; /* The needs have been provided, at least in part. */
-        bool had_same_config;
         struct join_undo_log undo_log;
         struct config *config;
         /* this machine already had the same cluster key, so any persistent state here belongs to this
@@ -201,11 +202,8 @@ static bool move_old_cluster_state_to_backup(struct install_context *install)
 {
         static const char *const names[] = {PATH_CLUSTER_STATE, "watch"};
         char path[PATH_SIZE];
-        /* The key outlives `haven teardown`, which cannot reach a node that is offline. */
-        bool is_new_cluster =
-                install->is_setup && !install->bundle->cluster_started && !install->had_same_config;
 
-        for (size_t i = 0; (!install->had_same_key || is_new_cluster) && i < ARRAY_SIZE(names); i++) {
+        for (size_t i = 0; !install->had_same_key && i < ARRAY_SIZE(names); i++) {
                 path_join(CLI_STATE_DIR, names[i], path);
                 int error = join_move_to_backup(&install->undo_log, path);
                 if (error)
@@ -249,6 +247,20 @@ static void print_services_not_to_enable(const struct install_context *install)
 
 /* --- becoming a witness --- */
 
+/* Returns whether no node uses the witness for this cluster any more, as after `haven teardown`. */
+static bool has_cluster_ended(const char *name)
+{
+        for (instant until = instant_add(instant_now(), span_multiply(WITNESS_IDLE_TIME, 2));; sleep(1)) {
+                json_auto_t *status = cli_request_quietly(PATH_RUN_DEFAULT "/" PATH_WITNESS_SOCKET, "status");
+                const json_t *cluster = view_json_find(json_object_get(status, "witness"), "clusters", name);
+                json_int_t silent_us = json_get_integer_or(cluster, "silent_us", -1);
+                if (silent_us == -1 || silent_us >= WITNESS_IDLE_TIME.us)
+                        return true;
+                if (instant_reached(instant_now(), until))
+                        return false;
+        }
+}
+
 /* Stores the key, and adds the cluster to witness.conf. Whatever serves another cluster stays as it is. */
 static bool install_witness_files(struct install_context *install)
 {
@@ -273,7 +285,9 @@ static bool install_witness_files(struct install_context *install)
         for (size_t i = 0; i < present.cluster_count; i++)
                 if (strcmp(present.cluster[i].name, b->cluster) == 0)
                         listed = text_copy(key, sizeof(key), present.cluster[i].key_path);
-        if (access(key, F_OK) == 0 && !file_has_content(key, b->key.bytes, b->key.size))
+        install->had_same_key = file_has_content(key, b->key.bytes, b->key.size);
+        if (access(key, F_OK) == 0 && !install->had_same_key &&
+            !(install->is_setup && has_cluster_ended(b->cluster)))
                 return set_install_error(
                         install, "%s has another key; remove that file if no other cluster uses it", key);
         if (!exists && b->witness_port != WITNESS_PORT)
@@ -307,7 +321,7 @@ static bool start_witness(struct install_context *install)
             !firewall_open_witness_port(b->cluster, nodes, b->witness_port))
                 return set_install_error(install, "the port cannot be opened in the firewall");
         /* A new cluster must not inherit the state of one that `haven teardown` has ended. */
-        if (install->is_setup && !b->cluster_started && access(votes, F_OK) == 0 &&
+        if (install->is_setup && !install->had_same_key && access(votes, F_OK) == 0 &&
             (!TOOL_RUN("systemctl", "stop", "haven-witness") ||
              join_move_to_backup(&install->undo_log, votes) != 0))
                 return set_install_error(install, "%s cannot be renamed", votes);
@@ -347,15 +361,13 @@ static bool is_repeated_setup(const struct install_context *install)
         for (size_t i = 0; i < json_array_size(groups); i++)
                 if (json_has_string(json_array_get(groups, i), "node", json_get_string(view, "self")))
                         return false;
-        return install->is_setup && c &&
-               file_has_content(c->key_path, install->bundle->key.bytes, install->bundle->key.size);
+        int self = c ? config_find_node(c, install->bundle->node) : -1;
+        return install->is_setup && self >= 0 && c->node[self].initial_state == NODE_INITIAL_STANDBY &&
+               strcmp(c->cluster, install->bundle->cluster) == 0;
 }
 
 static bool install_node_files(struct install_context *install)
 {
-        const struct join_file *main = &install->bundle->file[0];
-
-        install->had_same_config = file_has_content(cli_default_config_path(), main->bytes, main->size);
         if (install->status && !is_repeated_setup(install))
                 return set_install_error(
                         install,

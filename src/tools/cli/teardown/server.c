@@ -15,8 +15,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DATA_STATE_DIRECTORY PATH_STATE_DEFAULT "-data"
-#define OWN_ADDRESS_DROP_IN  "/etc/systemd/system/havend.service.d/own-address.conf"
+#define DATA_STATE_DIRECTORY  PATH_STATE_DEFAULT "-data"
+#define OWN_ADDRESS_DIRECTORY "/etc/systemd/system/havend.service.d"
 #define NETWORK_CONFIGURATION                                                                                \
         "/etc/network", "/etc/netplan", "/etc/systemd/network", "/etc/NetworkManager/system-connections",    \
                 "/etc/sysconfig/network-scripts"
@@ -146,7 +146,11 @@ static bool remove_state(const json_t *plan)
                 if (!teardown_set_aside(
                             PATH_FORMAT("%.*s.haven/%s", (int)(basename(path) - path), path, basename(path))))
                         return false;
-        (void)unlink(OWN_ADDRESS_DROP_IN);
+        /* The witness and any unreachable node still have this cluster's state, which they could pass on. */
+        if (!teardown_set_aside(json_get_string(plan, "key")))
+                return false;
+        (void)unlink(OWN_ADDRESS_DIRECTORY "/own-address.conf");
+        (void)rmdir(OWN_ADDRESS_DIRECTORY);
         sync();
         return TOOL_RUN("systemctl", "disable", "havend") && teardown_set_aside(PATH_STATE_DEFAULT);
 }

@@ -83,6 +83,8 @@ static json_t *make_plan(const struct config *c, const json_t *record, json_t *e
         json_auto_t *plan = json_pack("{s:{}, s:{}, s:{}, s:{}, s:o}", "databases", "volumes", "mirrors",
                                       "addresses", "units", plan_units(c, record));
 
+        if (c)
+                json_object_set_new(plan, "key", json_string(c->key_path));
         for (size_t i = 0; c && i < c->group_count; i++)
                 for (const struct config_resource *r = c->group[i].resource;
                      r < c->group[i].resource + c->group[i].resource_count; r++) {
@@ -237,6 +239,8 @@ static enum cli_status end_cluster(const struct request *request, json_t *record
                 return CLI_FAILED;
         if (!save_configuration(record) || (c && !teardown_empty_volumes(request->socket, c)))
                 return CLI_FAILED;
+        if (c && !v)
+                puts("if another node has joined already, run there: systemctl disable --now havend");
         json_object_set(record, "teardown", plan);
         return former_save(record) ? carry_out(request->socket, record) : CLI_FAILED;
 }

@@ -8,6 +8,7 @@
  *   volumes     {GROUP.NAME: NAME}
  *   mirrors     the set of their directories
  *   addresses   {ADDRESS/PREFIX: {device, is_source}}
+ *   key         the file of the cluster key
  *   units       as in the record */
 #pragma once
 
