@@ -24,7 +24,11 @@ section: a database server on a volume is a *service*. _NAME_ must be unique on 
 
 *paths* = _LIST_
 	Up to 32 directories. They must not overlap, lead through a symbolic link, be a mount point or contain one. Each becomes a mount
-	point, so a file cannot be renamed or linked from one to another. A missing directory is created. Default: none.
+	point, so a file cannot be renamed or linked from one to another. A missing directory is created. Without this setting, a volume holds
+	the data of its group's *compose* projects, and keeps a path that a project no longer uses. Default: none.
+
+*empty* = *yes* | *no*
+	Whether all paths are moved out of the volume, whatever *paths* and the projects say. Default: no.
 
 *size* = _SIZE_
 	The size of the backing store on each node, at least 32M. With 0, a new volume gets twice the size of its data, rounded up to whole
@@ -83,7 +87,7 @@ When a path is removed from *paths*, haven copies its current data back to the o
 directory on the standby stays empty. The group must be running. If you list the path again before the copy is complete, the partial
 copy remains in *.*_BASENAME_*.haven/returning*, and can be deleted.
 
-haven refuses to remove or rename a volume, or its group, while the volume holds a path. First remove the setting *paths* while both nodes
+haven refuses to remove or rename a volume, or its group, while the volume holds a path. First set *empty = yes* while both nodes
 are online, and wait until *haven status* shows the volume as *empty*. The backing store remains after the section is removed, and is used
 again if the section returns; delete it on both nodes to start with a new one. haven itself cannot be uninstalled while a volume holds a
 path, and purging it deletes no backing store.

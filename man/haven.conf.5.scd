@@ -238,6 +238,9 @@ recommended.
 *volume*
 	*haven-volume*(5)
 
+*compose*
+	*haven-compose*(5)
+
 *ocf*
 	*haven-agents*(5)
 

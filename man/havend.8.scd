@@ -55,6 +55,8 @@ Helpers perform the tasks that might hang or that parse untrusted data. A helper
 :  Keep the environment of a database's unit from root; make the databases work without haven when it is removed
 |  haven-mount, haven-volume, haven-nfs, haven-gluster
 :  Manage file systems, volumes, NFS servers and GlusterFS volumes
+|  haven-compose
+:  Starts and watches a compose project, and stops its containers
 |  haven-mirror
 :  Replicates one directory
 |  haven-nft

@@ -17,3 +17,4 @@ revision_h = vcs_tag(input: 'revision.h.in', output: 'revision.h', command: meso
 
 subdir('problem')
 subdir('child')
+subdir('container')

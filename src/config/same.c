@@ -9,7 +9,8 @@
 
 #include <string.h>
 
-#define PATHS_MAX 32
+#define PATHS_MAX     32
+#define PATH_SIZE_MAX 256
 
 /* What distinguishes one machine from another. An entry that ends with '_' or '-' is a prefix. */
 static const char *const own_paths[] = {"/etc/hostname",
@@ -47,12 +48,10 @@ static bool paths_overlap(const char *a, const char *b)
         return path_is_within(a, b) || path_is_within(b, a);
 }
 
-static int parse_same_path(const struct config_setting *setting, const struct setting_target *to,
-                           const char *text, char *why, size_t size)
+/* Stores the path without a trailing slash. Returns 0, or the result of value_reject(). */
+static int check_same_path(const char *text, char path[static PATH_SIZE_MAX], char *why, size_t size)
 {
-        char path[256];
-
-        if (text[0] != '/' || !text_copy(path, sizeof(path), text))
+        if (text[0] != '/' || !text_copy(path, PATH_SIZE_MAX, text))
                 return value_reject(why, size, "is not an absolute path of at most 255 characters");
         if (path[1] && path[strlen(path) - 1] == '/')
                 path[strlen(path) - 1] = '\0';
@@ -68,7 +67,25 @@ static int parse_same_path(const struct config_setting *setting, const struct se
         if (strstr(closed, "//") || strstr(closed, "/./") || strstr(closed, "/../") || strpbrk(path, "*?"))
                 return value_reject(
                         why, size, "contains '.', '..', '//' or a wildcard; write a path such as /etc/nginx");
-        return config_list_add_unique(SETTING_FIELD(char **, setting, to), path, PATHS_MAX, why, size);
+        return 0;
+}
+
+bool config_is_valid_same_path(const char *text)
+{
+        char path[PATH_SIZE_MAX], why[1];
+
+        return check_same_path(text, path, why, sizeof(why)) == 0;
+}
+
+static int parse_same_path(const struct config_setting *setting, const struct setting_target *to,
+                           const char *text, char *why, size_t size)
+{
+        char path[PATH_SIZE_MAX];
+        int error = check_same_path(text, path, why, size);
+
+        return error ? error
+                     : config_list_add_unique(SETTING_FIELD(char **, setting, to), path, PATHS_MAX, why,
+                                              size);
 }
 
 const struct value_type value_type_same_paths = {"paths", parse_same_path, config_list_format};

@@ -1,2 +1,3 @@
 subdir('agent')
+subdir('compose')
 subdir('engine')

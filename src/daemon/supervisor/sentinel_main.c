@@ -53,14 +53,15 @@ static void for_each_program(const struct sentinel *s,
                              void visit(const struct sentinel *, const struct program *))
 {
         auto_closedir DIR *directory = opendir(".");
-        char line[1400];
+        static char text[SENTINEL_FILE_SIZE];
 
         for (const struct dirent *e; (e = directory_next(directory));) {
                 struct program p = {.file = e->d_name};
-                if (text_starts_with(p.file, s->prefix) && file_read_text(p.file, line, sizeof(line)) > 0 &&
-                    text_ends_with(line, "\n") &&
-                    sscanf(line, "%d %255s %1023[^\n]", &p.timeout_s, p.unit, p.cgroup) == 3)
-                        visit(s, &p);
+                if (!text_starts_with(p.file, s->prefix) || file_read_text(p.file, text, sizeof(text)) <= 0)
+                        continue;
+                for (const char *line = text, *end; (end = strchr(line, '\n')); line = end + 1)
+                        if (sscanf(line, "%d %255s %1023[^\n]", &p.timeout_s, p.unit, p.cgroup) == 3)
+                                visit(s, &p);
         }
 }
 

@@ -157,6 +157,9 @@ bool unit_is_unavailable(const char *name);
 /* Returns the words of a service's first ExecStart=, or NULL. */
 json_t *unit_command_line(const char *name);
 
+/* containers.c. On a standby, reports the running containers of a unit that runs Compose. */
+void inspect_stray_containers(struct inspection *in, const struct program *p);
+
 /* config_test.c */
 void inspect_test_configuration(struct inspection *in, const struct program *p);
 /* Returns the NULL-terminated usual locations of the configuration of a well-known program, or NULL. */

@@ -174,6 +174,7 @@ static void inspect_programs(struct inspection *in)
                 if (!json_get_bool(p->group, "is_standby"))
                         continue;
                 inspect_unit(in, p);
+                inspect_stray_containers(in, p);
                 inspect_test_configuration(in, p);
         }
         inspect_ports(in, programs, count);

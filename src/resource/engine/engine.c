@@ -574,8 +574,8 @@ bool engine_lacks_usable_data(const struct engine *e, int group)
                  * unusable data. In both cases, the group must stay on its current node. */
                 if (r->ineligible && !config_resource_is_independent(&r->config) &&
                     (r->config.kind == RESOURCE_MIRROR || r->config.kind == RESOURCE_DIRECTOR ||
-                     config_as_ocf(&r->config)->promotable || resource_get_replica_view(r) ||
-                     resource_vip_declines_switchover(r)))
+                     r->config.kind == RESOURCE_COMPOSE || config_as_ocf(&r->config)->promotable ||
+                     resource_get_replica_view(r) || resource_vip_declines_switchover(r)))
                         return true;
         }
         return false;

@@ -7,9 +7,9 @@ resource_lib = static_library(
   'group/hang.c', 'group/independent.c', 'group/pause.c', 'group/storage.c', 'hang/diagnosis.c', 'hang/sockets.c',
   'hang/diag.c', 'hang/monitor.c', 'hang/owners.c', 'hang/replies.c', 'hang/survey.c',
   include_directories: inc,
-  dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, mirror_ipc, mnl, sodium, systemd_headers],
+  dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, jansson, mirror_ipc, mnl, sodium, systemd_headers],
   c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))
-resource = declare_dependency(link_with: resource_lib, include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, mirror_ipc, problem, sodium])
+resource = declare_dependency(link_with: resource_lib, include_directories: inc, dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, jansson, mirror_ipc, problem, sodium])
 
 # The init process in the PID namespace of a `process` resource.
 helpers += {'haven-guard': {

@@ -263,7 +263,7 @@ void resource_set_seen_running(struct resource *r, bool seen)
         r->seen_running = seen;
 }
 
-/* A service adds itself, once systemd has named its cgroup. */
+/* A service or a compose project adds itself, once its cgroups are known. */
 static void update_sentinel(struct resource *r)
 {
         char cgroup[CGROUP_PATH_SIZE];
@@ -271,7 +271,7 @@ static void update_sentinel(struct resource *r)
         if (r->state == RESOURCE_STOPPED) {
                 sentinel_remove_program(r);
         } else if ((r->state == RESOURCE_STARTING || r->state == RESOURCE_STARTED) &&
-                   r->config.kind != RESOURCE_SERVICE) {
+                   r->config.kind != RESOURCE_SERVICE && r->config.kind != RESOURCE_COMPOSE) {
                 resource_cgroup_path(r->context->setup.cgroup_root, r->group, r->config.name, cgroup);
                 sentinel_add_program(r, cgroup);
         }

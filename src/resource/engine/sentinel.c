@@ -81,16 +81,25 @@ void sentinel_init(struct resource_context *context)
 
 void sentinel_add_program(struct resource *r, const char *cgroup)
 {
-        const struct config_group *g = cgroup[0] && is_watched(r) ? resource_find_group(r) : NULL;
-        char path[PATH_MAX], line[CGROUP_PATH_SIZE + 256];
+        if (cgroup[0])
+                sentinel_add_cgroups(r, (const char *[]){cgroup, NULL});
+}
+
+void sentinel_add_cgroups(struct resource *r, const char *const *cgroups)
+{
+        const struct config_group *g = is_watched(r) ? resource_find_group(r) : NULL;
+        char path[PATH_MAX], lines[SENTINEL_FILE_SIZE] = "";
+        size_t n = 0;
 
         if (!g || g->everywhere)
                 return;
-        size_t n = text_format(line, sizeof(line), "%d %s %s\n",
-                               config_group_can_freeze(g) ? (int)(span_to_ms(g->freeze_timeout) / 1000) : 0,
-                               r->config.kind == RESOURCE_SERVICE ? r->config.service.unit : SENTINEL_NO_UNIT,
-                               cgroup);
-        int error = file_has_content(format_path(r, path), line, n) ? 0 : file_write_text(path, line, 0600);
+        for (; *cgroups; cgroups++)
+                n += text_format(lines + n, sizeof(lines) - n, "%d %s %s\n",
+                                 config_group_can_freeze(g) ? (int)(span_to_ms(g->freeze_timeout) / 1000) : 0,
+                                 r->config.kind == RESOURCE_SERVICE ? r->config.service.unit
+                                                                    : SENTINEL_NO_UNIT,
+                                 *cgroups);
+        int error = file_has_content(format_path(r, path), lines, n) ? 0 : file_write_text(path, lines, 0600);
         if (error)
                 log_warning("%s %s would keep running if havend hung: cannot write %s: %s", r->ops->name,
                             r->config.name, path, strerror(-error));

@@ -7,10 +7,13 @@ struct resource_context;
 
 /* Each program has a file in the run directory. Its name begins with this prefix, with the supervisor's process ID. */
 #define SENTINEL_FILE_PREFIX "sentinel-%d-"
-/* The file has one line: the seconds for which the program may stay suspended, its unit or "-", and its cgroup. */
-#define SENTINEL_NO_UNIT "-"
+/* The file has one line for each cgroup: the seconds for which the program may stay suspended, its unit or "-", and its cgroup. */
+#define SENTINEL_NO_UNIT   "-"
+#define SENTINEL_FILE_SIZE 32768
 
 void sentinel_init(struct resource_context *context);
 /* Records the cgroup directory of a program, and starts haven-sentinel if necessary. */
 void sentinel_add_program(struct resource *r, const char *cgroup);
+/* Does the same for a NULL-terminated list of directories. */
+void sentinel_add_cgroups(struct resource *r, const char *const *cgroups);
 void sentinel_remove_program(const struct resource *r);

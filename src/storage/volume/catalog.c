@@ -103,6 +103,44 @@ static bool is_held(const struct catalog *c, const char *path)
         return volume_has_entry(c->paths, KEY(path));
 }
 
+static void append_path(char **list, const char *path)
+{
+        size_t count = 0;
+
+        while (list[count])
+                count++;
+        if (count < VOLUME_PATHS_MAX && !text_is_listed(path, list))
+                volume_require((list[count] = strdup(path)) != NULL, "list the paths");
+}
+
+/* Returns true if `path` is strictly within a listed path. */
+static bool is_below_listed(const char *path, char *const *list)
+{
+        for (; *list; list++)
+                if (path_is_within(path, *list) && strcmp(path, *list) != 0)
+                        return true;
+        return false;
+}
+
+char *const *catalog_complete_paths(const struct volume *v)
+{
+        static char *all[VOLUME_PATHS_MAX + 1];
+        const struct catalog c = open_catalog(v);
+        auto_closedir DIR *held = open_listing(c.paths, "."), *incoming = open_listing(c.incoming, ".");
+        char path[NAME_MAX + 1];
+
+        while (next_path(held, path))
+                if (!is_below_listed(path, v->paths))
+                        append_path(all, path);
+        while (next_path(incoming, path))
+                if (!volume_has_entry(c.incoming, OWN_COPY(&c, path)))
+                        append_path(all, path);
+        for (char *const *wanted = v->paths; *wanted; wanted++)
+                if (!is_below_listed(*wanted, all))
+                        append_path(all, *wanted);
+        return all;
+}
+
 static void move_to_trash(const struct catalog *c, int from, const char *path)
 {
         struct stat st;

@@ -2,6 +2,7 @@
  * the environment. */
 #include "base/child/environment.h"
 #include "base/child/run.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "storage/volume/volume.h"
@@ -171,6 +172,8 @@ int main(int argc, char **argv)
                 /* The paths must be reachable only through their own parent directories. */
                 volume_require(chmod(v.run_dir, 0700) == 0, "protect %s", v.run_dir);
                 take_lock(&v, actions[i].lock);
+                if (getenv("VOLUME_KEEPS_PATHS") && TEXT_IS_ONE_OF(argv[1], "mount", "copy", "switch"))
+                        v.paths = catalog_complete_paths(&v);
                 actions[i].run(&v);
                 return 0;
         }

@@ -55,6 +55,9 @@ void store_set_in_use(const struct volume *v, bool in_use);
 
 /* --- catalog.c --- */
 
+/* Returns the configured paths together with those that the volume holds, or that the other node is adding. A project's
+ * file can be older on this node, or lack a service for a while, and its data must not leave the volume because of that. */
+char *const *catalog_complete_paths(const struct volume *v);
 /* Completes or undoes an interrupted switch, and mounts each path that the volume holds. */
 void catalog_mount(const struct volume *v);
 /* Copies the added paths into the volume, and the removed paths out of it, while their services run. */

@@ -13,6 +13,7 @@
 #include "tools/admin/change/prediction.h"
 #include "tools/admin/channel.h"
 #include "tools/admin/config_files.h"
+#include "tools/admin/copy/projects.h"
 #include "tools/admin/copy/receive.h"
 #include "tools/admin/file_access.h"
 #include "tools/admin/install.h"
@@ -35,6 +36,7 @@ struct server {
         json_t *prepared;
         json_t *pending_files;   /* what the request "files" has written (named_files.h) */
         json_t *staged_paths;    /* what the request "stage-path" has prepared (copy/receive.h) */
+        int image_upload;        /* the connection through which an image is being loaded, or -1 */
         bool is_copy_incomplete; /* "commit-paths" has failed, and could not be undone */
 };
 
@@ -267,6 +269,7 @@ static json_t *handle_stage_path_request(struct server *s, const json_t *request
         json_t *tree = json_object_get(request, "tree");
 
         if (old && (json_get_bool(request, "attributes") || copy_keep_attributes(tree, old, why)) &&
+            copy_create_parents(path, json_object_get(request, "parents"), why) &&
             copy_stage(s->staged_paths, path, old, tree, why))
                 return json_object();
         copy_discard(s->staged_paths);
@@ -312,6 +315,12 @@ static json_t *handle_keep_paths_request(struct server *s, const json_t *request
         return json_object();
 }
 
+static json_t *handle_image_request(struct server *s, const json_t *request,
+                                    char why[static ADMIN_ERROR_SIZE])
+{
+        return copy_handle_image_request(&s->image_upload, request, why);
+}
+
 static const struct operation {
         const char *name;
         bool needs_lock;
@@ -337,6 +346,7 @@ static const struct operation {
         {"commit-paths", true, handle_commit_paths_request},
         {"undo-paths", true, handle_undo_paths_request},
         {"keep-paths", true, handle_keep_paths_request},
+        {"image", false, handle_image_request},
 };
 
 static json_t *dispatch_request(struct server *s, const json_t *request)
@@ -358,7 +368,7 @@ static json_t *dispatch_request(struct server *s, const json_t *request)
 
 int admin_serve_main(const struct daemon_options *o)
 {
-        struct server s = {.options = o, .lock_fd = -1, .hold_fd = -1};
+        struct server s = {.options = o, .lock_fd = -1, .hold_fd = -1, .image_upload = -1};
         char why[ADMIN_ERROR_SIZE];
         struct config *c = admin_load_running_config(o->run_dir, why);
         struct channel *channel =

@@ -18,7 +18,7 @@ join_file_sources = files('join/files.c', 'join/receive_files.c', 'tools.c')
 haven_sources = join_file_sources + files(
   'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'json_result.c', 'lvs_format.c',
   'main.c', 'commands/setup.c', 'probe_once.c', 'service_watch.c', 'check/obstacles.c', 'check/volume.c', 'agents/agents.c', 'check/against_running.c',
-  'check/databases.c', 'check/director.c', 'check/machine.c', 'check/source_address.c', 'check/state.c', 'check/units.c',
+  'check/compose.c', 'check/databases.c', 'check/director.c', 'check/machine.c', 'check/source_address.c', 'check/state.c', 'check/units.c',
   'commands/admin.c', 'commands/agents.c', 'commands/check.c',
   'commands/checks.c', 'commands/database.c', 'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
   'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
@@ -31,6 +31,7 @@ haven_sources = join_file_sources + files(
 commands += {'haven': {
   'sources': [haven_sources, revision_h],
   'c_args': release,
-  'dependencies': [agent, base, cluster, config, data_configure, heartbeat, view, file_tree, firewall, disk_area, mirror_ipc, pill, join, state,
+  'dependencies': [agent, base, cluster, compose, config, data_configure, heartbeat, view, file_tree, firewall, disk_area, mirror_ipc, pill,
+                   join, state,
                    monitor, director, import_dep, libhaven_dep],
 }}

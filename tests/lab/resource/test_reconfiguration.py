@@ -60,7 +60,8 @@ RESOURCES = {
     "script": Resource("script app { command = /mnt/script  %s }", ["status-interval = 1s", "warm = yes"]),
     "service": Resource("service app { %s }", ["stop-timeout = 2m", "warm = yes"]),
 }
-IN_GUESTS = {"drbd": "tests/guest/test_drbd_reconfiguration.py", "volume": "tests/guest/test_replicated_volume.py"}
+IN_GUESTS = {"drbd": "tests/guest/test_drbd_reconfiguration.py", "volume": "tests/guest/test_replicated_volume.py",
+             "compose": "tests/fresh/test_compose.py"}
 NEEDS = {"address bgp": PROGRAMS["bird"], "anycast": PROGRAMS["bird"], "director": os.path.join(build(), "bin", "haven-nft"),
          "gluster": "glusterd", "nfs": "ganesha.nfsd", "ocf": AGENTS + "/Dummy", "ocf promotable": AGENTS + "/Stateful"}
 

@@ -28,6 +28,7 @@ test('config-words', executable('test-config-words', 'words_test.c', link_with: 
                                          '-DMANUAL_PROTOCOL_CHECKS="@0@/man/haven-protocol-checks.7.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_FILESYSTEM="@0@/man/haven-filesystem.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_VOLUME="@0@/man/haven-volume.5.scd"'.format(meson.project_source_root()),
+                                         '-DMANUAL_COMPOSE="@0@/man/haven-compose.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_MIRROR="@0@/man/haven-mirror.5.scd"'.format(meson.project_source_root())],
                                 dependencies: [config, cmocka]))
 

@@ -146,6 +146,7 @@ static void manual_matches_the_settings_table(void **state)
                          file_text(MANUAL_PROTOCOL_CHECKS),
                          file_text(MANUAL_GROUPS),
                          file_text(MANUAL_ARBITERS),
+                         file_text(MANUAL_COMPOSE),
                          file_text(MANUAL_VOLUME)};
         const struct config_setting *w;
 

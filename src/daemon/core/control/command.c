@@ -3,6 +3,7 @@
  * command has completed. */
 #include "daemon/core/core.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
 #include "cluster/groups/maintenance.h"
@@ -13,10 +14,12 @@
 #include "daemon/core/control/detach.h"
 #include "daemon/core/control/outage.h"
 #include "daemon/core/group/maintenance.h"
+#include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/missing_files.h"
 #include "daemon/core/problems/problems.h"
 #include "daemon/core/quorum/quorum.h"
 #include "daemon/core/status/simulate.h"
+#include "resource/types/compose/compose.h"
 #include "resource/types/ocf/accept_loss.h"
 
 #include <assert.h>
@@ -287,9 +290,20 @@ static void log_irreversible_command(struct core *core, const struct request *re
         core_log_event(core, "order", CODE_COMMAND_RECEIVED, request->node, 0, text);
 }
 
-/* Returns true if the group's promotable resources were waiting for the writes of a former primary, and
- * may now be promoted on the requested node without them. Placement then starts the group there. */
-static bool accept_loss_of_promotable_resources(struct core *core, const struct request *request)
+static bool lacks_project(const struct core *core, const struct request *request)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++)
+                if (problem_is(p, &problem_compose_differs) && strcmp(p->group, request->group) == 0 &&
+                    strcmp(p->node, request->node) == 0)
+                        return true;
+        return false;
+}
+
+/* Returns true if the group's promotable resources or compose projects were waiting for what a former owner has, and
+ * may now run on the requested node without it. Placement then starts the group there. */
+static bool accept_loss_of_resources(struct core *core, const struct request *request)
 {
         int group = config_find_group(core->config, request->group),
             node = config_find_node(core->config, request->node);
@@ -302,6 +316,10 @@ static bool accept_loss_of_promotable_resources(struct core *core, const struct 
                 return false;
         for (size_t i = 0; i < g->resource_count; i++) {
                 const char *name = g->resource[i].name;
+                if (g->resource[i].kind == RESOURCE_COMPOSE &&
+                    core_group_running_node(core, group, instant_now()) < 0)
+                        accepted |= compose_accept_loss(&core_attribute_ops, core, name, request->node,
+                                                        lacks_project(core, request));
                 if (!config_as_ocf(&g->resource[i])->promotable)
                         continue;
                 accepted |= ocf_replication_accept_loss(&core_attribute_ops, core, name, request->node);
@@ -314,7 +332,7 @@ static void handle_move(struct core *core, const struct request *request, struct
 {
         struct request command = *request;
 
-        if (accept_loss_of_promotable_resources(core, request)) {
+        if (accept_loss_of_resources(core, request)) {
                 log_irreversible_command(core, request,
                                          "accepted the loss of the writes that the node lacks");
                 /* Only that node is eligible now, but its refusal to be promoted has left a failure record. */

@@ -21,6 +21,8 @@
 #include "monitor/inspect/request.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/prerequisites.h"
+#include "resource/types/compose/compose.h"
+#include "resource/types/compose/settings.h"
 #include "resource/types/volume/settings.h"
 
 #include <errno.h>
@@ -180,6 +182,18 @@ static bool has_scripts(const struct config_group *g)
         return found;
 }
 
+/* Returns NULL if the group has no such paths. */
+static json_t *same_paths_to_json(const struct core *core, int group)
+{
+        const struct config_group *g = &core->config->group[group];
+        json_t *same = g->same                       ? inspect_request_strings(g->same)
+                       : config_group_has_compose(g) ? json_array()
+                                                     : NULL;
+
+        compose_add_same_paths(core->engine, group, same);
+        return same;
+}
+
 static json_t *group_to_json(const struct core *core, int group, instant now)
 {
         const struct config *c = core->config;
@@ -196,7 +210,7 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
                                     "owner", owner < 0 ? "" : c->node[owner].name, "is_standby",
                                     core_is_standby_for(core, group), "nodes", nodes, "apart", apart, "ipv6",
                                     find_ipv6_interface(g), "has_scripts", has_scripts(g), "programs",
-                                    programs_to_json(core, g), "same", inspect_request_strings(g->same));
+                                    programs_to_json(core, g), "same", same_paths_to_json(core, group));
         json_object_set_new(request, "agents", agents_to_json(core, g));
         core_clients_extend_request(core, group, core->inspector->history, request);
         return request;
@@ -300,7 +314,8 @@ static json_t *core_build_inspection_request(const struct core *core, const stru
         for (size_t g = 0; g < c->group_count; g++) {
                 if (is_member(&c->group[g], core->self))
                         json_array_append_new(groups, group_to_json(core, (int)g, now));
-                if (c->group[g].same && core_group_has_node(&c->group[g], core->self))
+                if ((c->group[g].same || config_group_has_compose(&c->group[g])) &&
+                    core_group_has_node(&c->group[g], core->self))
                         json_array_append_new(same, group_to_json(core, (int)g, now));
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];

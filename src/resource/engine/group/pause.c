@@ -89,6 +89,9 @@ bool resource_is_group_settled(const struct resource *r)
 {
         const struct resource_group *g = r->user;
 
+        for (size_t i = 0; i < g->count; i++)
+                if (g->resource[i]->external_restart_end.us == INSTANT_NEVER.us)
+                        return false;
         return g->state == GROUP_UP || (g->held && g->state == GROUP_RESTART_BACKOFF);
 }
 

@@ -266,7 +266,8 @@ static const char *format_local_stray_note(const struct resource_group *g,
                 bool found = group_resource_needs_stop(r, false);
                 if (r->state == RESOURCE_PROBING)
                         return "probe";
-                if (found || (r->stray && g->exclusive_data && !r->stray_is_harmless)) {
+                if (found || (r->stray && (g->exclusive_data || r->config.kind == RESOURCE_COMPOSE) &&
+                              !r->stray_is_harmless)) {
                         text_format(value, STRAY_NOTE_VALUE_SIZE, "%s %s %s", found ? "probe" : "stray",
                                     r->ops->name, r->config.name);
                         return value;

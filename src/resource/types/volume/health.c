@@ -53,6 +53,8 @@ static const char *find_error(const struct volume_resource *v)
 /* Returns the work that must be finished before the group can fail over, or NULL. */
 static const char *describe_preparation(const struct volume_resource *v)
 {
+        if (v->lacks_store && v->awaits_projects)
+                return "waiting until Compose accepts the project's files";
         if (v->lacks_store)
                 return volume_choose_size(v) != 0 ? "creating the backing store"
                                                   : "waiting for the other node, to choose the size";

@@ -59,6 +59,8 @@ static char **build_environment(const struct volume_resource *v)
         variable_list_add(&list, "VOLUME_PEER_SIZE=%" PRIu64, v->view.status.answers ? v->peer.size : 0);
         if (r->state != RESOURCE_STARTING && r->pause != RESOURCE_PAUSE_IN_EFFECT)
                 variable_list_add(&list, "VOLUME_SERVICES_RUN=1");
+        if (config_volume_follows_projects(resource_find_group(r)))
+                variable_list_add(&list, "VOLUME_KEEPS_PATHS=1");
         if (v->peer.is_mounted) {
                 variable_list_add(&list, "VOLUME_PEER_PATHS=%s", v->peer.paths);
                 variable_list_add(&list, "VOLUME_PEER_OWNERS=%s", v->peer.owners);

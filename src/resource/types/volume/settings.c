@@ -9,6 +9,7 @@
 #include "config/parser/syntax_tree.h"
 #include "config/resource_section.h"
 #include "config/validate/validate.h"
+#include "resource/types/compose/settings.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -38,12 +39,10 @@ static bool paths_overlap(const char *a, const char *b)
         return path_is_within(a, b) || path_is_within(b, a);
 }
 
-static int parse_path(const struct config_setting *setting, const struct setting_target *to, const char *text,
-                      char *why, size_t size)
+/* Stores the path without a trailing slash. Returns 0, or the result of value_reject(). */
+static int check_path(const char *text, char path[static PATH_LENGTH_MAX + 1], char *why, size_t size)
 {
-        char path[PATH_LENGTH_MAX + 1], ***list = SETTING_FIELD(char **, setting, to);
-
-        if (text[0] != '/' || !text_copy(path, sizeof(path), text))
+        if (text[0] != '/' || !text_copy(path, PATH_LENGTH_MAX + 1, text))
                 return value_reject(why, size, "is not an absolute path of at most %d characters",
                                     PATH_LENGTH_MAX);
         if (path[1] && text_ends_with(path, "/"))
@@ -60,6 +59,24 @@ static int parse_path(const struct config_setting *setting, const struct setting
                 return value_reject(
                         why, size,
                         "contains '.', '..', '//', a colon or a wildcard; write a path such as /var/lib/redis");
+        return 0;
+}
+
+bool config_is_valid_volume_path(const char *text)
+{
+        char path[PATH_LENGTH_MAX + 1], why[1];
+
+        return check_path(text, path, why, sizeof(why)) == 0;
+}
+
+static int parse_path(const struct config_setting *setting, const struct setting_target *to, const char *text,
+                      char *why, size_t size)
+{
+        char path[PATH_LENGTH_MAX + 1], ***list = SETTING_FIELD(char **, setting, to);
+        int error = check_path(text, path, why, size);
+
+        if (error)
+                return error;
         for (char **other = *list; other && *other; other++)
                 if (paths_overlap(path, *other))
                         return value_reject(why, size, "overlaps %s; remove one of the two", *other);
@@ -71,6 +88,9 @@ static const struct value_type value_type_paths = {"directories", parse_path, co
 static const struct config_setting settings_table[] = {
         {"volume", "paths", &value_type_paths, .is_list = true, .offset = FIELD(paths),
          .help = "the directories that the volume holds"},
+        {"volume", "empty", &value_type_optional_bool, .offset = FIELD(is_emptied), .default_value = "no",
+         .original_default = "",
+         .help = "whether all directories are moved back to the active node's own disk"},
         {"volume", "size", &value_type_bytes, .offset = FIELD(size), .default_value = "0",
          .help = "size on each node, such as 20G; 0 is twice the present data"},
         {"volume", "volume-group", &value_type_text, .offset = FIELD(volume_group), .max = VOLUME_GROUP_SIZE,
@@ -89,7 +109,23 @@ char *const *config_volume_paths(const struct config_resource *r)
 {
         static char *const none[] = {NULL};
 
-        return config_as_volume(r)->paths ? config_as_volume(r)->paths : none;
+        return config_as_volume(r)->paths && !config_as_volume(r)->is_emptied ? config_as_volume(r)->paths
+                                                                              : none;
+}
+
+static const struct config_resource *find_volume(const struct config_group *g)
+{
+        const struct config_resource *r = config_replicated_resource(g);
+
+        return r && r->kind == RESOURCE_VOLUME ? r : NULL;
+}
+
+bool config_volume_follows_projects(const struct config_group *g)
+{
+        const struct config_resource *r = g ? find_volume(g) : NULL;
+
+        return r && !config_volume_paths(r)[0] && !config_as_volume(r)->is_emptied &&
+               config_group_has_compose(g);
 }
 
 /* The port depends on nothing but the name, so that both nodes and their firewalls agree, whatever else changes. */
@@ -116,11 +152,6 @@ static void validate_settings(struct config_tree *t, const struct config *c, con
         if (strcmp(r->name, "all") == 0)
                 config_error(t, r->place,
                              "volume all: the DRBD tools reserve the name 'all'; choose a different name");
-        if (!config_volume_paths(r)[0])
-                config_warning(
-                        t, r->place,
-                        "volume %s has no 'paths', so it replicates nothing; remove the section when its status says 'empty'",
-                        r->name);
 }
 
 static void validate_nodes(struct config_tree *t, const struct config *c, const struct config_group *g,
@@ -181,13 +212,6 @@ static void validate_against_group(struct config_tree *t, const struct config_re
         }
 }
 
-static const struct config_resource *find_volume(const struct config_group *g)
-{
-        const struct config_resource *r = config_replicated_resource(g);
-
-        return r && r->kind == RESOURCE_VOLUME ? r : NULL;
-}
-
 static void validate_all(struct config_tree *t, const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
@@ -195,6 +219,12 @@ static void validate_all(struct config_tree *t, const struct config *c)
                 if (!r)
                         continue;
                 validate_nodes(t, c, g, r);
+                if (!config_volume_paths(r)[0] && !config_volume_follows_projects(g))
+                        config_warning(
+                                t, r->place,
+                                "volume %s %s, so it replicates nothing; remove the section when its status says 'empty'",
+                                r->name,
+                                config_as_volume(r)->is_emptied ? "has 'empty = yes'" : "has no 'paths'");
                 reject_overlap(t, r, c->key_path, "cluster", c->cluster);
                 for (const struct config_group *o = c->group; o < c->group + c->group_count; o++)
                         if (config_groups_share_node(g, o))
@@ -215,7 +245,7 @@ bool config_keeps_used_volumes(const struct config *c, const char *data_dir, FIL
                 if (is_kept)
                         continue;
                 fprintf(to,
-                        "cannot remove or rename the volume in %s/%s, because it holds data; first remove only its 'paths' setting, and wait until its status says 'empty'\n",
+                        "cannot remove or rename the volume in %s/%s, because it holds data; first add 'empty = yes' to it, and wait until its status says 'empty'\n",
                         data_dir, e->d_name);
                 return false;
         }
@@ -226,7 +256,8 @@ static bool same_server(const struct config_resource *a, const struct config_res
 {
         const struct volume_settings *x = config_as_volume(a), *y = config_as_volume(b);
 
-        return x->port == y->port && x->link == y->link && resource_string_lists_equal(x->paths, y->paths);
+        return x->port == y->port && x->link == y->link &&
+               resource_string_lists_equal(config_volume_paths(a), config_volume_paths(b));
 }
 
 const struct resource_type resource_type_volume = {

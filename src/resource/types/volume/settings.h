@@ -23,6 +23,7 @@ struct volume_settings {
         int64_t size; /* 0 if haven chooses it. */
         char volume_group[VOLUME_GROUP_SIZE];
         int port, link;
+        bool is_emptied;
 };
 _Static_assert(sizeof(struct volume_settings) <= RESOURCE_PRIVATE_SIZE,
                "the settings must fit in a resource");
@@ -37,6 +38,10 @@ static inline const struct volume_settings *config_as_volume(const struct config
 
 /* Returns the NULL-terminated paths of a volume, and an empty list for a resource of another type. */
 char *const *config_volume_paths(const struct config_resource *r);
+/* Returns true if the group, which may be NULL, has a volume that takes its paths from the group's compose projects. */
+bool config_volume_follows_projects(const struct config_group *g);
+/* Returns whether the setting `paths` could list this path. */
+bool config_is_valid_volume_path(const char *text);
 /* Returns false, and explains why on `to`, if the configuration lacks a volume that holds data on this node. Its
  * services would start on empty directories. Reads `data_dir`, and so can block. */
 bool config_keeps_used_volumes(const struct config *c, const char *data_dir, FILE *to);

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "config/resource_section.h"
 #include "resource/agent/agent.h"
+#include "resource/types/compose/compose.h"
 
 #include <errno.h>
 #include <string.h>
@@ -125,8 +126,36 @@ static void on_created(struct volume_resource *v, int status, const char *output
         v->lacks_store = status != 0;
 }
 
+/* Takes over `paths`. */
+static void set_paths(struct volume_resource *v, char **paths)
+{
+        struct volume_settings *s = RESOURCE_PRIVATE(struct volume_settings, &v->r.config);
+
+        if (!resource_string_lists_equal(config_volume_paths(&v->r.config), paths)) {
+                v->paths_changed = true;
+                v->is_measured = false;
+                v->check.due = INSTANT_LONG_AGO;
+        }
+        argv_free(s->paths);
+        s->paths = paths;
+}
+
+static void follow_projects(struct volume_resource *v)
+{
+        bool follows = config_volume_follows_projects(resource_find_group(&v->r));
+        char **paths = follows ? compose_list_volume_paths(&v->r) : NULL;
+
+        v->paths_changed |= follows != v->follows_projects;
+        v->follows_projects = follows;
+        v->awaits_projects = follows && !paths;
+        if (paths)
+                set_paths(v, paths);
+}
+
 static void provide_store(struct volume_resource *v)
 {
+        if (v->awaits_projects && !v->is_measured && (v->lacks_store || v->own.content == CONTENT_NONE))
+                return;
         if (!v->is_measured && (v->lacks_store || v->own.content == CONTENT_NONE))
                 (void)volume_job_start(&v->store, "measure", SPAN_ZERO, on_measured);
         else if (v->lacks_store && volume_choose_size(v) != 0)
@@ -141,6 +170,7 @@ static void on_timer(void *user)
         struct resource *r = &v->r;
 
         loop_timer_set(v->timer, v->phase == PHASE_PAUSE ? POLL_INTERVAL : TICK_INTERVAL);
+        follow_projects(v);
         instruct_drbd(v);
         if (r->state == RESOURCE_STOPPING)
                 volume_step_stopping(v);
@@ -277,15 +307,12 @@ static int volume_reconfigure(struct resource *r, const struct config_resource *
 {
         struct volume_resource *v = as_volume(r);
         struct volume_settings *s = RESOURCE_PRIVATE(struct volume_settings, &r->config);
-        char **paths = resource_strv_copy(config_volume_paths(config));
+        bool follows = v->follows_projects && config_volume_follows_projects(resource_find_group(r));
+        char **paths = resource_strv_copy(config_volume_paths(follows ? &r->config : config));
 
         if (!paths)
                 return -ENOMEM;
-        if (!resource_string_lists_equal(s->paths, paths)) {
-                v->paths_changed = true;
-                v->is_measured = false;
-        }
-        argv_free(s->paths);
+        set_paths(v, paths);
         *s = *config_as_volume(config);
         s->paths = paths;
         if (v->drbd)

@@ -65,6 +65,8 @@ struct volume_resource {
         struct replication_instructions instructions;
         bool has_copy, shut_down, users_stopping;
 
+        /* The paths in `r.config` are those of the group's compose projects, which might not be known yet. */
+        bool follows_projects, awaits_projects;
         bool lacks_store, is_measured;
         bool has_placeholders;         /* The measurement has found a path that a volume has held. */
         struct volume_facts own, peer; /* `peer` is all zeros unless the other node is online. */

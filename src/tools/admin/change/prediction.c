@@ -12,6 +12,7 @@
 #include "director/plan.h"
 #include "resource/engine/prerequisites_probe.h"
 #include "tools/admin/snapshot.h"
+#include "tools/cli/check/compose.h"
 #include "tools/cli/check/obstacles.h"
 #include "tools/cli/probe_once.h"
 
@@ -160,6 +161,12 @@ static void examine_resources(const struct prediction *p, const struct config_gr
         char text[OBSTACLE_TEXT_SIZE], properties[UNIT_PROPERTIES_SIZE];
         bool is_active = runs_here(p, g->name), follows_others = g->after && g->after[0];
 
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                if (r->kind == RESOURCE_COMPOSE && !is_unchanged(old, r) &&
+                    cli_find_compose_obstacle(r, text)) {
+                        add_obstacle(p, g->name, false, "compose", r->name, text);
+                        return;
+                }
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++) {
                 bool changed = !is_unchanged(old, r), is_address = r->kind == RESOURCE_ADDRESS;
                 if (changed && !config_resource_is_independent(r) &&

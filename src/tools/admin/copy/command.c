@@ -9,6 +9,7 @@
 #include "config/same.h"
 #include "monitor/inspect/file_tree.h"
 #include "tools/admin/copy/plan.h"
+#include "tools/admin/copy/projects.h"
 #include "tools/admin/copy/units.h"
 #include "tools/admin/session.h"
 
@@ -20,6 +21,9 @@ struct copy {
         struct admin_session *session;
         const json_t *args;
         json_t *trees;       /* {PATH: this node's response to "read-path"} */
+        json_t *implied;     /* {PATH: group} of the files of compose projects */
+        json_t *images;      /* the images of those projects; see copy_read_projects() */
+        json_t *transfers;   /* [{node, image}] */
         json_t *differences; /* [{node, path, change}] */
         json_t *saved;       /* {NODE: the directory with its replaced files} */
         json_t *outdated
@@ -30,16 +34,46 @@ struct copy {
         char unfinished[ADMIN_ERROR_SIZE]; /* what is left to do after a successful copy */
 };
 
-/* Returns whether the path belongs to a group of this node and `node`. With `active`, the group must run there. */
-static bool is_shared_with(const struct admin_session *s, int node, const char *path, bool active)
+static bool runs_on(const struct admin_session *s, const char *group, int node)
 {
+        return json_has_string(view_json_find(s->status, "groups", group), "node", s->node[node].name);
+}
+
+static bool keeps_same(const struct copy *c, const struct config_group *g, int node, const char *path)
+{
+        return config_group_keeps_same(g, node, path) ||
+               (json_has_string(c->implied, path, g->name) && memchr(g->node, node, g->node_count));
+}
+
+/* Returns whether the path belongs to a group of this node and `node`. With `active`, the group must run there. */
+static bool is_shared_with(const struct copy *c, int node, const char *path, bool active)
+{
+        const struct admin_session *s = c->session;
+
         for (const struct config_group *g = s->config->group; g < s->config->group + s->config->group_count;
              g++)
-                if (config_group_keeps_same(g, s->self, path) && config_group_keeps_same(g, node, path) &&
-                    (!active || json_has_string(view_json_find(s->status, "groups", g->name), "node",
-                                                s->node[node].name)))
+                if (keeps_same(c, g, s->self, path) && keeps_same(c, g, node, path) &&
+                    (!active || runs_on(s, g->name, node)))
                         return true;
         return false;
+}
+
+/* A hook that names a path of `same` must not depend on Docker. */
+static bool select_projects(struct copy *c, char why[static ADMIN_ERROR_SIZE])
+{
+        const json_t *wanted = json_object_get(c->args, "paths");
+        bool needs_projects = json_array_size(wanted) == 0;
+
+        for (size_t i = 0; i < json_array_size(wanted); i++)
+                needs_projects |= !is_shared_with(c, c->session->self,
+                                                  json_string_value(json_array_get(wanted, i)), false);
+        if (needs_projects && !copy_read_projects(c->session, c->implied, c->images, why))
+                return false;
+        if (json_array_size(wanted) > 0)
+                json_array_clear(c->images);
+        else
+                json_object_update(c->trees, c->implied);
+        return true;
 }
 
 static bool select_paths(struct copy *c, char why[static ADMIN_ERROR_SIZE])
@@ -49,7 +83,7 @@ static bool select_paths(struct copy *c, char why[static ADMIN_ERROR_SIZE])
 
         for (size_t i = 0; i < json_array_size(wanted); i++) {
                 const char *path = json_string_value(json_array_get(wanted, i));
-                if (!is_shared_with(s, s->self, path, false))
+                if (!is_shared_with(c, s->self, path, false))
                         return admin_fail(
                                 why,
                                 "%s is not listed in the setting 'same' of a group of this node; name a listed path, or none",
@@ -58,9 +92,9 @@ static bool select_paths(struct copy *c, char why[static ADMIN_ERROR_SIZE])
         }
         for (size_t g = 0; json_array_size(wanted) == 0 && g < s->config->group_count; g++)
                 for (char **path = s->config->group[g].same; path && *path; path++)
-                        if (is_shared_with(s, s->self, *path, false))
+                        if (is_shared_with(c, s->self, *path, false))
                                 json_object_set_new(c->trees, *path, json_null());
-        return json_object_size(c->trees) > 0 ||
+        return json_object_size(c->trees) + json_array_size(c->images) > 0 ||
                admin_fail(
                        why,
                        "no group of this node has the setting 'same'; add a line such as same = {/etc/nginx}");
@@ -161,7 +195,7 @@ static bool check_replaceable(const struct copy *c, int node, const char *path, 
                            copy_find_missing(json_object_get(json_object_get(c->trees, path), "tree"), other);
 
         if (json_get_bool(c->args, "force") || json_get_bool(c->args, "if_missing") ||
-            !is_shared_with(s, node, path, true) || is_shared_with(s, s->self, path, true))
+            !is_shared_with(c, node, path, true) || is_shared_with(c, s->self, path, true))
                 return true;
         if (missing)
                 return admin_fail(
@@ -222,7 +256,7 @@ static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
                 if (json_object_set(c->trees, path, fetch_tree(c, s->self, path, why)) != 0)
                         return false;
                 for (int i = 0; i < s->count; i++) {
-                        if (i == s->self || !is_shared_with(s, i, path, false))
+                        if (i == s->self || !is_shared_with(c, i, path, false))
                                 continue;
                         if (!s->node[i].online)
                                 admin_fail(
@@ -234,6 +268,67 @@ static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
                 }
         }
         return true;
+}
+
+static bool compare_image(struct copy *c, int node, json_t *image, char why[static ADMIN_ERROR_SIZE])
+{
+        struct admin_session *s = c->session;
+        const char *name = json_get_string(image, "name"), *group = json_get_string(image, "group");
+        const json_t *there = copy_compare_image(s, node, image, why);
+
+        if (!there || json_get_bool(there, json_get_bool(c->args, "if_missing") ? "has_name" : "is_equal"))
+                return there;
+        crypto_generichash_update(&c->seen, (const uint8_t *)json_get_string(image, "id"),
+                                  strlen(json_get_string(image, "id")));
+        json_array_append_new(c->differences, json_pack("{s:s, s:s, s:s}", "node", s->node[node].name, "path",
+                                                        name, "change", "image"));
+        json_array_append_new(c->transfers, json_pack("{s:i, s:O}", "node", node, "image", image));
+        if (c->prints)
+                printf("%s: %s the image %s\n", s->node[node].name,
+                       json_get_bool(there, "has_name") ? "replace" : "create", name);
+        return !runs_on(s, group, node) || !json_get_bool(there, "has_name") ||
+               json_get_bool(c->args, "force") || json_get_bool(c->args, "dry_run") ||
+               admin_fail(
+                       why,
+                       "%s uses the image %s, because the group runs there; run 'haven copy' on %s, or add --force to replace it",
+                       s->node[node].name, name, s->node[node].name);
+}
+
+static bool compare_images(struct copy *c, char why[static ADMIN_ERROR_SIZE])
+{
+        const struct admin_session *s = c->session;
+
+        for (size_t i = 0; i < json_array_size(c->images); i++) {
+                json_t *image = json_array_get(c->images, i);
+                const struct config_group *g =
+                        &s->config->group[config_find_group(s->config, json_get_string(image, "group"))];
+                for (const uint8_t *node = g->node; node < g->node + g->node_count; node++)
+                        if (!s->node[*node].online)
+                                admin_fail(
+                                        c->unfinished, "%s\nnode %s is offline, so its image %s is unknown",
+                                        c->unfinished, s->node[*node].name, json_get_string(image, "name"));
+                        else if (*node != s->self && !compare_image(c, *node, image, why))
+                                return false;
+        }
+        return true;
+}
+
+/* An image that cannot be sent does not keep the others back. */
+static void send_images(struct copy *c)
+{
+        char why[ADMIN_ERROR_SIZE];
+
+        for (size_t i = 0; i < json_array_size(c->transfers); i++) {
+                const json_t *transfer = json_array_get(c->transfers, i),
+                             *image = json_object_get(transfer, "image");
+                int node = (int)json_get_integer(transfer, "node");
+                fflush(stdout);
+                if (!copy_send_image(c->session, node, image, why))
+                        admin_fail(c->unfinished, "%s\n%s", c->unfinished, why);
+                else if (!json_get_bool(c->args, "json"))
+                        printf("%s: copied the image %s\n", c->session->node[node].name,
+                               json_get_string(image, "name"));
+        }
 }
 
 static json_t *send_operation(struct copy *c, int node, const char *operation,
@@ -253,6 +348,9 @@ static json_t *stage_on_node(struct copy *c, int node, const char *version, char
         {
                 json_t *request = json_pack("{s:s, s:s, s:O, s:b}", "op", "stage-path", "path", path, "tree",
                                             json_object_get(trees, version), "attributes", true);
+                if (json_object_get(c->implied, path))
+                        json_object_set(request, "parents",
+                                        json_object_get(json_object_get(c->trees, path), "parents"));
                 if (!admin_session_request(c->session, node, request, why))
                         return NULL;
         }
@@ -324,14 +422,19 @@ static bool begin_copy(struct copy *c, const char *run_dir, bool lock,
                        uint8_t digest[static crypto_generichash_BYTES], char why[static ADMIN_ERROR_SIZE])
 {
         c->trees = json_object();
+        c->implied = json_object();
+        c->images = json_array();
+        c->transfers = json_array();
         c->differences = json_array();
         c->saved = json_object();
         for (int i = 0; i < NODES_MAX; i++)
                 c->outdated[i] = json_object();
         crypto_generichash_init(&c->seen, NULL, 0, crypto_generichash_BYTES);
         c->session = admin_session_new(run_dir, why);
-        return c->session && select_paths(c, why) && admin_session_connect(c->session, true, why) &&
+        return c->session && select_projects(c, why) && select_paths(c, why) &&
+               admin_session_connect(c->session, true, why) &&
                (!lock || admin_session_lock(c->session, why)) && compare_all(c, why) &&
+               compare_images(c, why) &&
                crypto_generichash_final(&c->seen, digest, crypto_generichash_BYTES) == 0;
 }
 
@@ -339,6 +442,9 @@ static void end_copy(struct copy *c)
 {
         admin_session_free(c->session);
         json_decref(c->trees);
+        json_decref(c->implied);
+        json_decref(c->images);
+        json_decref(c->transfers);
         json_decref(c->differences);
         json_decref(c->saved);
         for (int i = 0; i < NODES_MAX; i++)
@@ -381,6 +487,8 @@ bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN
         bool differs = json_array_size(c.differences) > 0;
         if (good && differs && !dry_run)
                 good = replace_on_nodes(&c, why);
+        if (good && !dry_run)
+                send_images(&c);
         if (good && json) {
                 json_auto_t *result = json_pack("{s:b, s:O, s:O}", "changed", differs && !dry_run,
                                                 "differences", c.differences, "saved", c.saved);

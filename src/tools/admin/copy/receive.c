@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "config/same.h"
 #include "monitor/inspect/file_tree.h"
+#include "resource/types/compose/settings.h"
 #include "tools/admin/copy/units.h"
 
 #include <errno.h>
@@ -49,7 +50,9 @@ json_t *copy_read_listed_path(const struct daemon_options *o, const char *path,
                 return NULL;
         int self = config_find_node(c, json_get_string(json_object_get(status, "view"), "self"));
         for (size_t g = 0; g < c->group_count; g++)
-                listed |= config_group_keeps_same(&c->group[g], self, path);
+                listed |= config_group_keeps_same(&c->group[g], self, path) ||
+                          (memchr(c->group[g].node, self, c->group[g].node_count) &&
+                           config_implies_same_path(c, &c->group[g], path));
         if (!listed)
                 admin_fail(why, "%s is not in the setting 'same' of this node; run 'haven apply' first",
                            path);

@@ -13,6 +13,7 @@
 #include "mirror/scan/pattern.h"
 #include "monitor/check/icmp_socket.h"
 #include "net/heartbeat/key.h"
+#include "tools/cli/check/compose.h"
 #include "tools/cli/check/obstacles.h"
 #include "tools/cli/offline.h"
 
@@ -55,6 +56,11 @@ static void check_systemd_unit(const struct config_group *g, const struct config
 
         if (cli_find_missing_unit(r, output, obstacle))
                 fprintf(stderr, "on this machine: group %s: service %s: %s\n", g->name, r->name, obstacle);
+        const char *command = cli_get_unit_property(output, "ExecStart");
+        if (strstr(command, "docker-compose") || strstr(command, "docker compose"))
+                fprintf(stderr,
+                        "on this machine: group %s: service %s: haven does not control the containers that this unit starts, so they can run on two nodes; use a 'compose' section instead (see haven-compose(5))\n",
+                        g->name, r->name);
         text_copy(wants, sizeof(wants), cli_get_unit_property(output, "Wants"));
         const char *instance = strcmp(cli_get_unit_property(output, "Type"), "oneshot") == 0
                                        ? find_template_instance(r->service.unit, wants)
@@ -525,6 +531,7 @@ bool cli_check_referenced_files(const struct config *c, bool installed)
         cli_check_ip_forwarding(c, self);
         cli_check_services(c, self);
         cli_check_competing_units(c, self);
+        cli_check_compose_projects(c, self);
         check_web_files(&c->web);
         check_accounts_exist("operators", c->operators, c->operator_count);
         check_accounts_exist("viewers", c->viewers, c->viewer_count);

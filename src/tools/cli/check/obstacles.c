@@ -34,7 +34,7 @@ bool cli_find_missing_unit(const struct config_resource *r, char properties[stat
 {
         const char *own_path = getenv("PATH"), *unit = r->service.unit;
         char path[512];
-        char *argv[] = {"/usr/bin/env", "systemctl",  "show", "--property=LoadState,Type,Wants",
+        char *argv[] = {"/usr/bin/env", "systemctl",  "show", "--property=LoadState,Type,Wants,ExecStart",
                         "--",           (char *)unit, NULL};
         struct child_run run = {.argv = argv,
                                 .env = (char *[]){path, "LC_ALL=C", NULL},

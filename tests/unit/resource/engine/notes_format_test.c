@@ -8,6 +8,7 @@
 
 #include "base/file.h"
 #include "recording.h"
+#include "resource/types/compose/compose_internal.h"
 #include "resource/types/volume/volume_internal.h"
 #include "stage.h"
 
@@ -323,6 +324,17 @@ static void test_note_of_a_volume_is_read(void **state)
         assert_string_equal(volume_parse_note("7 4 2 0 0 1 0 9||u:a:1 |later", 7).owners, "u:a:1 ");
 }
 
+static void test_record_of_a_compose_project_is_read(void **state)
+{
+        const struct compose_record record = compose_parse_record("web1 2 1 1f6a83c0de0123456789ab later");
+
+        assert_string_equal(record.node, "web1");
+        assert_true(record.remedy == REMEDY_NONE && record.has_unreplicated_state);
+        assert_string_equal(record.services, "1f6a83c0de0123456789ab");
+        assert_string_equal(compose_parse_record("web1 2 1").node, "");
+        assert_string_equal(compose_parse_record("-").node, "");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -334,6 +346,7 @@ int main(void)
                 cmocka_unit_test_teardown(test_holder_of_a_cloud_address_is_read_and_written, end),
                 cmocka_unit_test_teardown(test_notes_of_a_mirror_are_read_and_written, end),
                 cmocka_unit_test(test_note_of_a_volume_is_read),
+                cmocka_unit_test(test_record_of_a_compose_project_is_read),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,320 @@
+"""A compose project on a pair of unmodified Debian machines with real Docker. The machines without a kernel have no DRBD, so a mirror has
+the uploads there, and each node has its own database."""
+import compose_project as project
+import pytest
+from compose_pair import CLUSTER, CONFIG, GROUP, PATIENCE, SERVICES, Pair
+from guide import Guide, page
+from lab import now, wait_for
+from virtual import UserModeMachine
+
+MIRRORED = GROUP % "mirror /srv/shop/uploads { }"
+DATABASES = ["state-not-replicated /var/lib/docker/volumes/*"]
+POWER_CUTS = 5
+
+
+def hand_over(pair):
+    """The containers keep running, and web2 needs nothing but `haven copy`."""
+    before = pair.containers(pair.web1)
+    assert sorted(before) == SERVICES
+    pair.web2.sh("mkdir -p /srv/shop/uploads")
+    pair.apply(MIRRORED)
+    pair.wait_served(pair.web1)
+    assert pair.containers(pair.web1) == before
+    assert "/srv/shop/compose.yaml" in pair.wait_problem("compose-differs")["cause"]
+    pair.web1.sh("haven copy --yes")
+    assert "/var/lib/docker/volumes/shop_" in pair.wait_problem("state-not-replicated")["cause"]
+    assert pair.web1.sh("haven move shop web2", check=False).returncode == 1, "web2 would start an empty database"
+    pair.apply(MIRRORED, DATABASES)
+    pair.wait_healthy()
+    assert pair.containers(pair.web1) == before
+    assert pair.get("upload?first") == "ok\n"
+    pair.web1.sh("haven mirror wait; sync -f /")
+    pair.web2.sh("sync -f /")
+
+
+def fail_over(pair, fault):
+    """Returns the former active node."""
+    old, new = pair.active(), pair.standby()
+    fault(old)
+    pair.wait_served(new)
+    assert "first" in pair.get("uploads")
+    return old
+
+
+def wait_back(pair, machine):
+    machine.wait_up()
+    pair.wait_healthy()
+    assert pair.containers(machine) == {}
+    pair.check_scheduler()
+
+
+def isolate(machine, verb):
+    """The client still hears the scheduler."""
+    machine.sh("ip route {0} blackhole 192.168.0.{1}; ip route {0} blackhole 192.168.0.9".format(verb, 3 - machine.number))
+
+
+def signal_unit(machine, unit, signal):
+    machine.sh("systemctl kill -s %s --kill-who=main %s" % (signal, unit))
+
+
+def wait_replaced(pair, machine, service, before):
+    wait_for(lambda: pair.containers(machine).get(service, before[service]) != before[service], PATIENCE, service + " has restarted", 1)
+    pair.wait_served(machine)
+    assert {name for name, run in pair.containers(machine).items() if run != before[name]} == {service}
+
+
+# --- Faults ---
+
+def power_cut(pair):
+    old = fail_over(pair, lambda machine: machine.cut_power())
+    old.switch_on()
+    wait_back(pair, old)
+
+
+def reboots(pair):
+    wait_back(pair, fail_over(pair, lambda machine: machine.reboot()))
+    standby = pair.standby()
+    standby.reboot()
+    wait_back(pair, standby)
+
+
+def partition(pair):
+    old = fail_over(pair, lambda machine: isolate(machine, "add"))
+    isolate(old, "del")
+    wait_back(pair, old)
+
+
+def hung_engine(pair):
+    active = pair.active()
+    before = pair.containers(active)
+    signal_unit(active, "docker", "STOP")
+    pair.wait_problem("compose-unusable")
+    signal_unit(active, "docker", "CONT")
+    pair.wait_healthy()
+    assert pair.containers(active) == before
+    signal_unit(active, "docker", "STOP")
+    fail_over(pair, lambda machine: isolate(machine, "add"))
+    isolate(active, "del")
+    signal_unit(active, "docker", "CONT")
+    wait_back(pair, active)
+
+
+def hung_haven(pair):
+    old = fail_over(pair, lambda machine: machine.sh("systemctl kill -s STOP havend"))
+    old.sh("systemctl kill -s CONT havend")
+    wait_back(pair, old)
+
+
+def live_restore(pair):
+    active = pair.active()
+    active.write("/etc/docker/daemon.json", '{"dns": ["127.0.0.1"], "live-restore": true}\n')
+    active.sh("systemctl reload docker")
+    wait_for(lambda: "Live Restore Enabled: true" in active.sh("docker info").stdout, PATIENCE, "Docker has reloaded", 1)
+    standby = pair.standby()
+    fail_over(pair, lambda machine: machine.sh("systemctl stop docker.socket docker; haven move shop " + standby.name))
+    assert active.sh("pgrep -f 'shop tic[k]'", check=False).stdout == ""
+    project.prepare(active)
+    wait_back(pair, active)
+
+
+def up_on_standby(pair):
+    standby = pair.standby()
+    for words in ("up -d", "up -d --force-recreate scheduler", "start scheduler"):
+        pair.compose(standby, words, check=False)
+    wait_back(pair, standby)
+    fail_over(pair, lambda machine: machine.sh("haven move shop " + standby.name))
+    assert pair.get("upload?second") == "ok\n"
+    pair.wait_healthy()
+
+
+FAULTS = [power_cut, reboots, partition, hung_engine, hung_haven, live_restore, up_on_standby]
+
+
+def test_project_never_runs_twice(debian):
+    pair = Pair(debian)
+    with pair.guarded():
+        hand_over(pair)
+        for fault in FAULTS:
+            print(fault.__name__, flush=True)
+            fault(pair)
+
+
+# --- Habits and failures of containers ---
+
+def commands(pair):
+    active = pair.active()
+    for words in ("logs --tail 1", "exec -T app sleep 1", "restart", "pull --ignore-pull-failures", "up -d", "down", "up -d"):
+        with pair.undisturbed(active):
+            pair.compose(active, words)
+    before = pair.containers(active)
+    with pair.undisturbed(active):
+        active.sh("haven restart")
+    assert pair.containers(active) == before
+
+
+def docker_upgrade(pair):
+    active = pair.active()
+    pair.debian.publish_updates("docker.io")
+    with pair.undisturbed(active):
+        active.sh("apt-get update -q; apt-get upgrade -y -q; systemctl restart docker")
+
+
+def failed_containers(pair):
+    active = pair.active()
+    for service, command in (("scheduler", "pkill -KILL -f 'shop tic[k]'"), ("proxy", project.COMPOSE + " stop proxy"),
+                             ("app", project.COMPOSE + " exec -T app touch /broken")):
+        before = pair.containers(active)
+        with pair.undisturbed(active):
+            active.sh(command)
+            wait_replaced(pair, active, service, before)
+
+
+def new_image(pair):
+    active, standby = pair.active(), pair.standby()
+    with pair.undisturbed(active):
+        project.import_image(active, "redis")
+        pair.compose(active, "up -d")
+        assert "localhost:5000/redis" in pair.wait_problem("compose-differs")["cause"]
+        before = pair.containers(active)
+        assert active.sh("haven move shop " + standby.name, check=False).returncode == 1
+        assert standby.sh("haven copy --yes", check=False).returncode == 1
+        assert pair.containers(active) == before
+        assert "copied the image localhost:5000/redis" in active.sh("haven copy --yes").stdout
+
+
+def older_image_needs_an_operator(pair):
+    active, standby = pair.active(), pair.standby()
+    project.import_image(active, "redis")
+    pair.compose(active, "up -d")
+    pair.wait_problem("compose-differs")
+    active.sh("sync -f /")
+    active.cut_power()
+    pair.wait_problem("group-not-running")
+    assert pair.containers(standby) == {}
+    assert "haven move shop %s --accept-loss" % standby.name in pair.problems()["compose-differs"]["remedy"]
+    standby.sh("haven move shop %s --accept-loss" % standby.name)
+    pair.wait_served(standby)
+    active.switch_on()
+    active.wait_up()
+    assert "is not the image" in pair.wait_problem("compose-differs")["cause"]
+    standby.sh("haven copy --yes")
+    wait_back(pair, active)
+
+
+def removal(pair):
+    active = pair.active()
+    pair.apply(MIRRORED.replace("compose shop", "# compose shop").replace("check http", "# check http"))
+    assert pair.containers(active) == {}
+    policies = "docker ps -aq | xargs docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' | sort -u"
+    wait_for(lambda: {"always", "unless-stopped"} <= set(active.sh(policies).stdout.split()), PATIENCE, "the policies are back", 1)
+    assert set(pair.standby().sh(policies).stdout.split()) <= {"no"}
+
+
+HABITS = [commands, docker_upgrade, failed_containers, new_image, older_image_needs_an_operator, removal]
+
+
+def test_habits_and_failed_containers(debian):
+    pair = Pair(debian)
+    with pair.guarded():
+        hand_over(pair)
+        for habit in HABITS:
+            print(habit.__name__, flush=True)
+            habit(pair)
+
+
+# --- A unit that runs Compose ---
+
+UNIT = """[Service]
+Type=oneshot
+RemainAfterExit=yes
+WorkingDirectory=/srv/shop
+ExecStart=/usr/bin/docker-compose up -d
+ExecStop=/usr/bin/docker-compose down
+"""
+
+
+def wrapping_unit(pair):
+    for machine in pair.nodes:
+        machine.write("/etc/systemd/system/shop.service", UNIT)
+    pair.apply((GROUP % "").replace("compose shop { file = /srv/shop/compose.yaml }", "service shop { }"))
+    active, standby = pair.active(), pair.standby()
+    pair.wait_served(active)
+    assert "use a 'compose' section instead" in active.sh("haven check").stderr
+    assert "compose-outside-haven" not in pair.problems()
+    project.import_image(standby, "redis")
+    project.write_project(standby)
+    pair.compose(standby, "up -d cache")
+    assert pair.wait_problem("compose-outside-haven")["node"] == standby.name
+
+
+def test_unit_that_runs_compose(debian):
+    wrapping_unit(Pair(debian))
+
+
+# --- With a volume ---
+
+class ComposeGuide(Guide):
+    def type(self, host, line):
+        return super().type(host, line.replace("docker compose", project.COMPOSE.partition("; ")[2]))
+
+
+def guide_parts():
+    """The steps before and after the last section of the guide."""
+    steps = page.steps("docs/compose.md")
+    last = max(i for i, step in enumerate(steps) if step.kind == "haven")
+    return steps[:last], steps[last:]
+
+
+def cut_power_repeatedly(pair, count):
+    for _ in range(count):
+        old, new = pair.active(), pair.standby()
+        for machine in pair.nodes:
+            machine.sh("sync -f /")  # The test is faster than the kernel at writing the copied files.
+        at = old.cut_power()
+        print("served again after %.1f s" % (pair.wait_served(new, now() + 1) - at), flush=True)
+        assert pair.lost_rows() == set()
+        old.switch_on()
+        wait_back(pair, old)
+
+
+def new_directory(pair):
+    """The volume follows the file."""
+    active, standby = pair.active(), pair.standby()
+    active.sh("cd /srv/shop; sed -i 's|- cache:/data|&\\n      - ./extra:/extra|' compose.yaml; mkdir extra; echo new >extra/file")
+    pair.compose(active, "up -d")
+    assert "other mounts" in pair.wait_problem("compose-differs")["cause"]
+    active.sh("haven copy --yes")
+    pair.wait_healthy()
+    active.sh("haven move shop " + standby.name, timeout=900)
+    assert standby.sh("cat /srv/shop/extra/file").stdout == "new\n"
+
+
+def go_back(pair, guide, steps):
+    pair.web1.sh("haven move shop web1", timeout=900)
+    guide.follow(steps)
+    pair.wait_served(pair.web1)
+    rows = {each["row"] for each in pair.seen("row")}
+    pair.web1.write(CONFIG, CLUSTER % "")
+    pair.web1.sh("haven apply", timeout=900)
+    wait_for(lambda: pair.containers(pair.web1) == {}, PATIENCE, "the project has stopped", 1)
+    pair.compose(pair.web1, "up -d")
+    pair.web1.reboot()
+    stored = wait_for(lambda: pair.web1.sh("curl -sf 127.0.0.1/rows", check=False).stdout, PATIENCE, "the project serves alone", 2)
+    assert rows <= set(map(int, stored.split()))
+
+
+@pytest.mark.timing
+def test_guide_and_power_cuts_with_a_volume(debian):
+    pair = Pair(debian, UserModeMachine.with_memory(1536))
+    guide = ComposeGuide({machine.name: machine for machine in pair.nodes}, pair.client)
+    set_up, way_back = guide_parts()
+    wait_for(lambda: pair.web1.sh("curl -sf '127.0.0.1/add?0' && curl -sf '127.0.0.1/upload?first'", check=False).returncode == 0, PATIENCE,
+             "the single server works", 1)
+    with pair.guarded():
+        guide.follow(set_up)
+        pair.wait_served(pair.web1)
+        pair.wait_healthy()
+        cut_power_repeatedly(pair, POWER_CUTS)
+        assert pair.get("rows").startswith("0\n") and pair.get("uploads") == "first\n"
+        new_directory(pair)
+        go_back(pair, guide, way_back)
