@@ -27,7 +27,7 @@ section: a database server on a volume is a *service*. _NAME_ must be unique on 
 	point, so a file cannot be renamed or linked from one to another. A missing directory is created. Without this setting, a volume holds
 	the data of its group's *compose* projects, and keeps a path that a project no longer uses. Default: none.
 
-*empty* = *yes* | *no*
+*empty* = *yes*|*no*
 	Whether all paths are moved out of the volume, whatever *paths* and the projects say. Default: no.
 
 *size* = _SIZE_

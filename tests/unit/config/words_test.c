@@ -146,8 +146,8 @@ static void manual_matches_the_settings_table(void **state)
                          file_text(MANUAL_PROTOCOL_CHECKS),
                          file_text(MANUAL_GROUPS),
                          file_text(MANUAL_ARBITERS),
-                         file_text(MANUAL_COMPOSE),
-                         file_text(MANUAL_VOLUME)};
+                         file_text(MANUAL_VOLUME),
+                         file_text(MANUAL_COMPOSE)};
         const struct config_setting *w;
 
         for (size_t i = 0; (w = schema_setting_at(i)); i++) {
@@ -165,6 +165,7 @@ static void manual_matches_the_settings_table(void **state)
                               : strcmp(w->section, "group") == 0        ? 11
                               : strncmp(w->section, "arbiter ", 8) == 0 ? 12
                               : strcmp(w->section, "volume") == 0       ? 13
+                              : strcmp(w->section, "compose") == 0      ? 14
                               : alerts                                  ? 2
                               : director                                ? 6
                               : copy                                    ? 3
