@@ -442,10 +442,11 @@ Accounts
 Packages
 	apt installs the packages of the services and the resources, and the libraries and tools that were installed manually on the inviting
 	node. No package is removed, and no unit is started. The command fails if a service's own package is unavailable, and names any other.
+	The output is in _/var/log/haven-packages.log_. The inviting node's locales are generated.
 
 Units
 	The units of the groups are stopped and disabled. Another new unit stays enabled only if it is enabled on the inviting node. A unit
-	outside the groups that a service connects to is started.
+	outside the groups that a service connects to is started, and so is Docker for a compose project.
 
 Files
 	The services' configuration, the paths of *same*, unit files, and programs that no package has are copied. A path in _/etc_ becomes
@@ -462,11 +463,12 @@ Ports
 
 *teardown* [*-y*|*--yes*] [*--force*] [*--if-last*]
 	Ends the cluster, and leaves the services on the node on which the command runs. The command moves all groups there, and copies the
-	volumes back to that node's own disks, which restarts their services. It then stops and disables havend on all reachable nodes, adds the
+	volumes back to that node's own disks, which restarts their services. It then stops havend on all reachable nodes, adds the
 	virtual IPs until the next boot, and starts the services. If the command is interrupted, repeat it.
 
-	The units are enabled and started as they were before *haven setup*. Any other unit of a group is enabled and started. Resources without
-	a unit, such as a *process* or a *director*, stop. The command refuses a *drbd*, *filesystem* or *gluster* section.
+	The units are enabled and started as they were before *haven setup*. Any other unit of a group is enabled and started, and compose
+	projects get their own restart policies back. Resources without a unit, such as a *process* or a *director*, stop.
+	The command refuses a *drbd*, *filesystem* or *gluster* section.
 
 	The databases lose haven's accounts, slots, files and binary logs. On the other nodes, each database's directory is renamed, so that no
 	server starts on outdated data. The configuration, the key, the state and the quarantines of mirrors are renamed too. All these names

@@ -472,8 +472,8 @@ const struct command cli_commands[] = {
          command_join_cluster},
         {"teardown", "", 0, 0, BIT(OPTION_YES) | BIT(OPTION_FORCE) | BIT(OPTION_IF_LAST),
          "end the cluster, and go back to one server",
-         "Run this command on the server that is to keep the services. It moves all groups there, stops and\n"
-         "disables havend on every node, and starts the services without haven, with their current data and\n"
+         "Run this command on the server that is to keep the services. It moves all groups there, stops\n"
+         "havend on every node, and starts the services without haven, with their current data and\n"
          "their virtual IPs. The databases lose haven's accounts and files. If the command is interrupted,\n"
          "repeat it. Requires root.\n\n"
          "  haven teardown\n",

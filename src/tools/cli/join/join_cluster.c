@@ -212,11 +212,12 @@ static bool move_old_cluster_state_to_backup(struct install_context *install)
         return true;
 }
 
+/* `haven setup` has shown the same findings on the first server. */
 static bool check_installed_config(struct install_context *install)
 {
         fflush(stdout);
-        return command_check(command_find("check"),
-                             &(struct arguments){.socket = PATH_RUN_DEFAULT "/" PATH_SOCKET}) == CLI_OK ||
+        return (install->is_setup ? TOOL_RUN(PATH_FORMAT("/proc/%d/exe", (int)getpid()), "check")
+                                  : command_check(command_find("check"), &(struct arguments){.socket = PATH_RUN_DEFAULT "/" PATH_SOCKET}) == CLI_OK) ||
                set_install_error(
                        install,
                        "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");
@@ -486,6 +487,7 @@ enum cli_status command_join_cluster(const struct command *command, const struct
         if (!read_join_token(a, word))
                 return cli_fail(
                         "the token is mistyped; compare it with the command that 'haven invite' printed");
+        setvbuf(stdout, NULL, _IOLBF, 0);
         enum cli_status status = fetch_and_install_bundle(word, hello, a);
         sodium_memzero(word, sizeof(word));
         return status;

@@ -10,6 +10,7 @@
 #include "config/parser/syntax_tree.h"
 #include "config/resource_type.h"
 #include "monitor/inspect/request.h"
+#include "resource/types/compose/settings.h"
 #include "resource/types/volume/settings.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/join/accounts.h"
@@ -183,12 +184,13 @@ static void add_replicated_path(struct collector *c, const char *path, bool is_f
         (void)join_walk_root(real, NULL, examine_replicated_file, &search);
 }
 
-static void add_resource(struct collector *c, const struct config_resource *r)
+/* The owners of the files of a container have no names, so they must keep their numbers even in a mirror. */
+static void add_resource(struct collector *c, const struct config_group *g, const struct config_resource *r)
 {
         for (char *const *path = config_volume_paths(r); *path; path++)
                 add_replicated_path(c, *path, true);
         if (r->kind == RESOURCE_MIRROR || r->kind == RESOURCE_FILESYSTEM)
-                add_replicated_path(c, r->name, r->kind == RESOURCE_FILESYSTEM);
+                add_replicated_path(c, r->name, r->kind == RESOURCE_FILESYSTEM || config_group_has_compose(g));
         if (resource_kind_is_database(r->kind)) {
                 add_replicated_path(c, r->database.data, false);
                 if (r->database.config_file[0])
@@ -246,25 +248,52 @@ static bool add_inventory(struct collector *c, json_t *programs)
         return found;
 }
 
+/* Returns false if no package has the file. A package can list it with or without /usr. */
+static bool add_package_of(struct collector *c, const char *path)
+{
+        const char *in_usr = text_skip_prefix(path, "/usr");
+        auto_free char *owner = TOOL_READ("dpkg-query", "--search", in_usr ? in_usr : path, PATH_FORMAT("/usr%s", in_usr ? in_usr : path));
+
+        owner[strcspn(owner, ":, ")] = '\0';
+        if (owner[0] && !TEXT_IS_ONE_OF(owner, "diversion", "local"))
+                join_add_package(c->packages, owner, "own");
+        return owner[0];
+}
+
 /* The inventory knows only the files of a service, and only those in /etc. */
 static void add_unit(struct collector *c, json_t *programs, const char *unit)
 {
-        json_auto_t *properties = tool_show_unit(unit, "FragmentPath,SourcePath,DropInPaths"),
-                    *files = json_object();
+        json_auto_t *properties = tool_show_unit(unit, "FragmentPath,SourcePath,DropInPaths"), *files = json_object();
 
-        SET_FOREACH (properties, name)
+        SET_FOREACH(properties, name)
                 set_add_words(files, json_get_string(properties, name));
-        SET_FOREACH (files, path) {
-                auto_free char *owner = TOOL_READ(
-                        "dpkg-query", "--search",
-                        PATH_FORMAT("*%s", text_starts_with(path, "/usr/") ? path + strlen("/usr") : path));
-                if (fnmatch(UNPACKAGED_PLACES, path, FNM_EXTMATCH) == 0 || !owner[0])
+        SET_FOREACH(files, path)
+                if (!add_package_of(c, path) || path_is_within(path, "/etc"))
                         add_root(c, path);
-                owner[strcspn(owner, ":, ")] = '\0';
-                if (owner[0] && !TEXT_IS_ONE_OF(owner, "diversion", "local"))
-                        join_add_package(c->packages, owner, "own");
-        }
         json_array_append_new(programs, json_pack("{s:s+, s:s}", "object", "service ", unit, "unit", unit));
+}
+
+/* `haven copy` sends the files and images of a project. */
+static void add_docker(struct collector *c, const struct config_resource *project)
+{
+        glob_t found;
+
+        if (glob("/{usr/{bin,sbin}/{docker,dockerd,docker-compose,iptables-nft,apparmor_parser},"
+                 "usr/{lib,libexec}/docker/cli-plugins/docker-compose,usr/local/{bin,lib/docker/cli-plugins}/docker-compose}",
+                 GLOB_BRACE, NULL, &found) == 0) {
+                for (char **path = found.gl_pathv; *path; path++)
+                        if (!add_package_of(c, *path) && path_is_within(*path, "/usr/local"))
+                                add_root(c, *path);
+                globfree(&found);
+        }
+        add_root(c, "/etc/docker/daemon.json");
+        add_root(c, "/etc/systemd/system/docker.service.d");
+        set_add(c->used, "docker.service");
+        for (char *const *file = config_compose_files(project); *file; file++) {
+                json_auto_t *entry = join_describe_file(*file);
+                add_owners(c, entry, false);
+                add_directory(c, PATH_FORMAT("%.*s", (int)(basename(*file) - *file) - 1, *file));
+        }
 }
 
 static bool add_services(struct collector *c)
@@ -327,6 +356,24 @@ json_t *join_list_enabled_units(void)
         return units;
 }
 
+json_t *join_list_locales(void)
+{
+        auto_free char *text = TOOL_READ("grep", "^[a-zA-Z]", JOIN_LOCALES_FILE);
+        json_t *locales = json_object();
+
+        for (char *rest = text, *line; (line = strsep(&rest, "\n")) && line[0];)
+                set_add(locales, line);
+        return locales;
+}
+
+const char *join_describe_time_zone(void)
+{
+        static char path[PATH_MAX];
+        const char *name = realpath("/etc/localtime", path) ? strstr(path, "zoneinfo/") : NULL;
+
+        return name ? name + strlen("zoneinfo/") : "";
+}
+
 json_t *join_collect_needs(const struct config *planned)
 {
         auto_free char *text = config_reparsable_text(planned);
@@ -351,12 +398,18 @@ json_t *join_collect_needs(const struct config *planned)
                 return NULL;
         for (const struct config_group *g = planned->group; g < end; g++)
                 for (size_t i = 0; i < g->resource_count; i++)
-                        add_resource(&c, &g->resource[i]);
+                        add_resource(&c, g, &g->resource[i]);
         for (const struct config_group *g = planned->group; g < end; g++)
                 for (char *const *path = g->same; path && *path; path++)
                         add_root(&c, *path);
         if (!add_services(&c))
                 return NULL;
+        for (const struct config_group *g = planned->group; g < end; g++)
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                        if (r->kind == RESOURCE_COMPOSE)
+                                add_docker(&c, r);
+        json_object_set_new(needs, "locales", join_list_locales());
+        json_object_set_new(needs, "time_zone", json_string(join_describe_time_zone()));
         add_matching_roots(&c, "/etc/tmpfiles.d/*.conf");
         json_object_set_new(needs, "roots", describe_roots(&c));
         add_home_directories(&c);

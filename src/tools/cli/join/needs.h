@@ -3,6 +3,8 @@
  *   is_setup       `haven setup` is waiting. The node starts havend, and does not join without its needs.
  *   nodes          for a witness, instead of all that follows: the set of the nodes' addresses
  *   system         the distribution and its release
+ *   time_zone      its name, or ""
+ *   locales        the set of the lines in JOIN_LOCALES_FILE; a database does not start without its locale
  *   configuration  the text of the configuration that the cluster will have
  *   accounts       see accounts.h
  *   packages       see packages.h
@@ -20,11 +22,14 @@
 
 #include <jansson.h>
 
+#define JOIN_LOCALES_FILE "/etc/locale.gen"
+
 /* Returns the needs of the configuration's groups on this machine, or NULL after printing an error. */
 json_t *join_collect_needs(const struct config *planned);
 json_t *join_collect_witness_needs(const struct config *planned);
 
-/* Returns the member `system` for this machine. The result is valid until the next call. */
+/* These functions return the members of the needs for this machine. A text is valid until the next call. */
 const char *join_describe_system(void);
-/* Returns the member `enabled` for this machine. */
+const char *join_describe_time_zone(void);
+json_t *join_list_locales(void);
 json_t *join_list_enabled_units(void);

@@ -22,8 +22,10 @@
 #define EXTRA_SECTIONS                                                                                           \
         "database fonts gnu-r graphics httpd interpreters java javascript libs lisp localization math perl php " \
         "python ruby science sound tex text utils vcs video web"
-/* With SYSTEMD_OFFLINE, systemctl starts nothing. Unlike a policy-rc.d, the variable cannot outlast an interruption. */
-#define PACKAGE_ENVIRONMENT "SYSTEMD_OFFLINE=1", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1"
+#define PACKAGE_LOG "/var/log/haven-packages.log"
+/* With SYSTEMD_OFFLINE, systemctl starts nothing. Unlike a policy-rc.d, the variable cannot outlast an interruption. The
+ * output goes to a file, because a broken pipe would end the installation in the middle of a package. */
+#define PACKAGE_COMMAND "SYSTEMD_OFFLINE=1", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "sh", "-c", "exec \"$@\" </dev/null >>\"$0\" 2>&1", PACKAGE_LOG
 
 static bool has_apt(void)
 {
@@ -108,9 +110,9 @@ static json_t *list_available(const json_t *packages)
 
 static bool run_installation(const json_t *names)
 {
-        return tool_run_visibly(TOOL_ARGV(PACKAGE_ENVIRONMENT, "apt-get", "install", "-qq", "--no-remove",
-                                          "--no-install-recommends", "-o", "DPkg::Lock::Timeout=600", "-o",
-                                          "Dpkg::Use-Pty=0", "-o", "Dpkg::Options::=--force-confold", "--"),
+        return tool_run_visibly(TOOL_ARGV(PACKAGE_COMMAND, "apt-get", "install", "--yes", "--no-remove", "--no-install-recommends",
+                                          "-o", "DPkg::Lock::Timeout=600", "-o", "Dpkg::Use-Pty=0", "-o",
+                                          "Dpkg::Options::=--force-confold", "--"),
                                 names);
 }
 
@@ -120,11 +122,12 @@ bool join_install_packages(const json_t *missing, json_t *unavailable)
 
         if (json_object_size(missing) == 0)
                 return true;
+        printf("installing %s; the log is " PACKAGE_LOG "\n", json_object_size(missing) == 1 ? json_object_iter_key(json_object_iter((json_t *)missing)) : "the packages");
         if (has_apt()) { /* Neither failure needs to prevent the installation. */
                 (void)tool_run_visibly(
-                        TOOL_ARGV(PACKAGE_ENVIRONMENT, "dpkg", "--configure", "--force-confold", "--pending"),
+                        TOOL_ARGV(PACKAGE_COMMAND, "dpkg", "--configure", "--force-confold", "--pending"),
                         NULL);
-                (void)tool_run_visibly(TOOL_ARGV("apt-get", "update", "-qq"), NULL);
+                (void)tool_run_visibly(TOOL_ARGV(PACKAGE_COMMAND, "apt-get", "update"), NULL);
         }
         json_auto_t *available = list_available(missing);
         SET_FOREACH (missing, name) {
@@ -138,6 +141,7 @@ bool join_install_packages(const json_t *missing, json_t *unavailable)
                         set_add(automatic, name);
         }
         if (!run_installation(needed)) {
+                (void)tool_run_visibly(TOOL_ARGV("tail", "-n", "15", PACKAGE_LOG), NULL);
                 cli_fail(
                         "cannot install the packages; correct what apt-get reports above, and remove a conflicting package yourself");
                 return false;
@@ -154,7 +158,6 @@ bool join_install_resource_packages(const struct config *planned)
         if (has_apt())
                 add_resource_packages(packages, planned);
         json_auto_t *missing = join_list_missing_packages(packages);
-        set_print("installing", missing);
         if (!join_install_packages(missing, unavailable))
                 return false;
         SET_FOREACH (unavailable, name)

@@ -50,9 +50,20 @@ static json_t *list_competing_units(const struct config *c)
         return competing;
 }
 
+static json_t *list_missing_locales(const struct preparation *p)
+{
+        json_auto_t *present = join_list_locales();
+        json_t *missing = json_object();
+
+        SET_FOREACH(NEED(p, "locales"), locale)
+                if (!json_object_get(present, locale))
+                        set_add(missing, locale);
+        return missing;
+}
+
 static void print_plan(const struct preparation *p)
 {
-        json_auto_t *accounts = json_object(), *moved = json_object(), *packages = json_object(),
+        json_auto_t *accounts = json_object(), *moved = json_object(), *locales = list_missing_locales(p), *packages = json_object(),
                     *configuration = json_object(), *programs = json_object(),
                     *units = list_competing_units(p->config);
 
@@ -71,6 +82,7 @@ static void print_plan(const struct preparation *p)
         set_print("  install, without starting:", packages);
         set_print("  copy, with a backup in " JOIN_BACKUP_DIRECTORY ":", configuration);
         set_print("  copy, without replacing a file:", programs);
+        set_print("  generate the locales:", locales);
         set_print("  stop and disable:", units);
         set_print("  start and enable:", NEED(p, "used"));
         puts("  open haven's ports, if there is a firewall");
@@ -141,6 +153,20 @@ static bool copy_files(const struct preparation *p)
         return TOOL_RUN("systemctl", "daemon-reload");
 }
 
+/* An interrupted run has listed the locales, but might not have generated them. */
+static bool generate_locales(const struct preparation *p)
+{
+        json_auto_t *missing = list_missing_locales(p);
+
+        if (json_object_size(NEED(p, "locales")) == 0)
+                return true;
+        if (!tool_run(TOOL_ARGV("sh", "-c", "printf '%s\\n' \"$@\" >>\"$0\"", JOIN_LOCALES_FILE), missing))
+                return false;
+        if (!TOOL_TEST("locale-gen", "--keep-existing"))
+                set_add(p->notes, "the locales cannot be generated; see 'dpkg-reconfigure locales'");
+        return true;
+}
+
 static void start_used_units(const struct preparation *p)
 {
         SET_FOREACH (NEED(p, "used"), unit)
@@ -161,9 +187,12 @@ static bool provide_needs(const struct preparation *p)
                 return false;
         bool installed = join_install_packages(p->packages, unavailable);
         if (!disable_units(p, record) || !installed || !report_unavailable_packages(p, unavailable) ||
-            !copy_files(p) || !firewall_open_ports(p->config))
+            !generate_locales(p) || !copy_files(p) || !firewall_open_ports(p->config))
                 return false;
         start_used_units(p);
+        if (json_get_string(p->needs, "time_zone")[0] && !json_has_string(p->needs, "time_zone", join_describe_time_zone()))
+                set_add(p->notes, PATH_FORMAT("%s has another time zone; run 'timedatectl set-timezone %s' here", p->inviter,
+                                              json_get_string(p->needs, "time_zone")));
         json_object_clear(record);
         json_object_set(record, "units", NEED(p, "former"));
         return former_save(record);

@@ -138,7 +138,9 @@ static char *build_emptying_text(const struct config *c, const struct view *v)
                         in_volume = text_starts_with(line, INDENT "volume ");
                         skips = is_failing && !in_volume;
                 }
-                if (!skips && !(in_volume && text_starts_with(line, INDENT INDENT "paths = ")))
+                if (in_volume && strcmp(line, INDENT "}") == 0)
+                        fputs(INDENT INDENT "empty = yes\n", to);
+                if (!skips && !(in_volume && text_starts_with(line, INDENT INDENT "empty = ")))
                         fprintf(to, "%s\n", line);
                 if (strcmp(line, INDENT "}") == 0)
                         in_volume = skips = false;
@@ -209,7 +211,7 @@ void teardown_dismiss_nodes(const char *socket, const json_t *plan)
         set_add_words(leaving, output ? output : "");
         for (const struct view_node *n = v->node; n < v->node + v->node_count; n++)
                 if (json_object_get(leaving, n->name))
-                        printf("%s stops and disables havend\n", n->name);
+                        printf("%s leaves the cluster, and stops havend\n", n->name);
                 else if (!n->self)
                         printf("%s cannot be reached, and has outdated data; on %s, run: systemctl disable --now havend\n",
                                n->name, n->name);

@@ -81,6 +81,20 @@ static void report_commands_that_need_haven(void)
         set_print("these files call haven, which no longer runs their commands; edit them:", files);
 }
 
+/* Starts the projects with their own restart policies, or removes their containers from a leaving node. */
+static bool release_projects(const json_t *plan)
+{
+        const json_t *projects = json_object_get(plan, "projects");
+        char helper[PATH_SIZE] = "haven-compose";
+        bool good = true;
+
+        (void)path_find_program("haven-compose", helper);
+        SET_FOREACH(projects, name)
+                good = (json_get_bool(plan, "is_leaving") ? TOOL_RUN(helper, "discard", name)
+                                                          : tool_run(TOOL_ARGV(helper, "release", name), json_object_get(projects, name))) && good;
+        return good;
+}
+
 /* Everything that can wait follows the start of the services. */
 static bool resume_services(const json_t *plan)
 {
@@ -92,7 +106,8 @@ static bool resume_services(const json_t *plan)
                 good = teardown_release_database(name, json_object_get(databases, name)) && good;
         SET_FOREACH (addresses, address)
                 good = add_address(address, json_object_get(addresses, address)) && good;
-        if (!former_restore_units(json_object_get(plan, "units")) || !good)
+        good = former_restore_units(json_object_get(plan, "units")) && good;
+        if (!release_projects(plan) || !good)
                 return false;
         SET_FOREACH (databases, name)
                 teardown_clean_database(json_object_get(databases, name));
@@ -107,7 +122,7 @@ static bool retire_copies(const json_t *plan)
 
         SET_FOREACH (databases, name)
                 good = teardown_retire_database(name, json_object_get(databases, name)) && good;
-        return good;
+        return release_projects(plan) && good;
 }
 
 /* --- haven's own state, which a later cluster must not find --- */
@@ -152,7 +167,7 @@ static bool remove_state(const json_t *plan)
         (void)unlink(OWN_ADDRESS_DIRECTORY "/own-address.conf");
         (void)rmdir(OWN_ADDRESS_DIRECTORY);
         sync();
-        return TOOL_RUN("systemctl", "disable", "havend") && teardown_set_aside(PATH_STATE_DEFAULT);
+        return TOOL_RUN("systemctl", "daemon-reload") && teardown_set_aside(PATH_STATE_DEFAULT);
 }
 
 bool teardown_restore_server(const json_t *plan)

@@ -8,6 +8,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "config/resource_type.h"
+#include "resource/types/compose/settings.h"
 #include "tools/cli/json_result.h"
 #include "tools/cli/offline.h"
 #include "tools/cli/teardown/former.h"
@@ -50,8 +51,7 @@ static void plan_resource(json_t *plan, const struct config_group *g, const stru
                           json_t *ending)
 {
         const char *name = PATH_FORMAT("%s.%s", g->name, r->name), *type = config_resource_type_name(r->kind);
-        bool continues =
-                r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_MIRROR || r->kind == RESOURCE_VOLUME;
+        bool continues = r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_MIRROR || r->kind == RESOURCE_VOLUME || r->kind == RESOURCE_COMPOSE;
         char ip[IP_TEXT_SIZE];
 
         if (resource_kind_is_database(r->kind)) {
@@ -62,6 +62,11 @@ static void plan_resource(json_t *plan, const struct config_group *g, const stru
                 continues = former_database_unit(r)[0];
         } else if (r->kind == RESOURCE_VOLUME) {
                 json_object_set_new(json_object_get(plan, "volumes"), name, json_string(r->name));
+        } else if (r->kind == RESOURCE_COMPOSE) {
+                json_t *files = json_object();
+                for (char *const *file = config_compose_files(r); *file; file++)
+                        set_add(files, *file);
+                json_object_set_new(json_object_get(plan, "projects"), r->name, files);
         } else if (r->kind == RESOURCE_MIRROR) {
                 set_add(json_object_get(plan, "mirrors"), r->name);
         } else if (r->kind == RESOURCE_ADDRESS) {
@@ -80,7 +85,7 @@ static void plan_resource(json_t *plan, const struct config_group *g, const stru
 /* Returns NULL if a resource has data that only haven can provide. */
 static json_t *make_plan(const struct config *c, const json_t *record, json_t *ending)
 {
-        json_auto_t *plan = json_pack("{s:{}, s:{}, s:{}, s:{}, s:o}", "databases", "volumes", "mirrors",
+        json_auto_t *plan = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:o}", "databases", "projects", "volumes", "mirrors",
                                       "addresses", "units", plan_units(c, record));
 
         if (c)
@@ -104,6 +109,8 @@ static bool confirm_plan(const struct request *request, const json_t *plan, cons
 {
         json_auto_t *running = former_select_units(json_object_get(plan, "units"), "running");
 
+        SET_FOREACH(json_object_get(plan, "projects"), name)
+                set_add(running, PATH_FORMAT("compose project %s", name));
         puts("The cluster ends, and this server keeps the current data. Clients are interrupted briefly.");
         set_print("  continue here without haven:", running);
         set_print("  stay on this server:", json_object_get(plan, "addresses"));

@@ -5,6 +5,7 @@
  *
  *   is_leaving  This node is not the one that keeps the services.
  *   databases   {GROUP.NAME: {engine, data, user, unit}}
+ *   projects    {NAME: the set of its compose files}
  *   volumes     {GROUP.NAME: NAME}
  *   mirrors     the set of their directories
  *   addresses   {ADDRESS/PREFIX: {device, is_source}}
