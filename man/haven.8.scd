@@ -396,6 +396,9 @@ unchanged.
 	*--force* overwrites the state, unless havend is using it. A database's files stay, but are treated as at the *First start* in
 	*haven-databases*(5).
 
+*setup* _NODE_ [_UNIT_...] [_OPTION_...]
+	Turns this running server into a pair. See *haven-setup*(8).
+
 *invite* [*--within* _DURATION_] [*-n*|*--node* _NODE_]
 	Prints a *haven join* command with a one-time token, and waits for a new server to run it, for at most _DURATION_ (default: ten minutes;
 	maximum: one hour). *-n* names the local node. If there is no cluster key yet, the command creates one.
@@ -549,4 +552,4 @@ _/usr/share/doc/haven_
 # SEE ALSO
 
 *haven.conf*(5), *haven-agents*(5), *haven-checks*(7), *haven-alerts*(7), *haven-database*(8), *haven-director*(5), *haven-fencing*(5),
-*haven-maintenance*(7), *haven-run*(8), *haven-scripts*(7), *haven-socket*(7), *havend*(8), *nft*(8)
+*haven-maintenance*(7), *haven-run*(8), *haven-scripts*(7), *haven-setup*(8), *haven-socket*(7), *havend*(8), *nft*(8)

@@ -571,7 +571,7 @@ A configuration that exceeds one of these limits is rejected:
 
 # EXAMPLES
 
-See _quickstart.md_, and the documentation's directory _examples_.
+See _manual-setup.md_, and the documentation's directory _examples_.
 
 # FILES
 

@@ -88,6 +88,7 @@ static const struct {
                                 "this server's new address, if the present one becomes virtual"},
         [OPTION_NODE_ADDRESS] = {"node-address", 0, "IP", "the address of NODE (default: look up its name)"},
         [OPTION_WITNESS_ADDRESS] = {"witness-address", 0, "IP", "the address of the witness"},
+        [OPTION_NAME] = {"name", 0, "NAME", "the name of the cluster and its group (default: from the host name)"},
         [OPTION_CHECK] = {"check", 0, "URL", "a page that shows whether the application works"},
         [OPTION_MAIL] = {"mail", 0, "RECIPIENT", "send alerts to RECIPIENT"},
         [OPTION_MAIL_SERVER] = {"mail-server", 0, "HOST",

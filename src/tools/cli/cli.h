@@ -84,6 +84,7 @@ enum cli_option {
         OPTION_OWN_ADDRESS,
         OPTION_NODE_ADDRESS,
         OPTION_WITNESS_ADDRESS,
+        OPTION_NAME,
         OPTION_CHECK,
         OPTION_MAIL,
         OPTION_MAIL_SERVER,

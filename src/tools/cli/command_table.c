@@ -449,6 +449,19 @@ const struct command cli_commands[] = {
          "  haven init\n"
          "  haven init -n beta --state-dir /var/lib/haven\n",
          command_init},
+        {"setup", "NODE [UNIT...]", 0, 1 + RESOURCES_MAX,
+         BIT(OPTION_WITNESS) | BIT(OPTION_ADDRESS) | BIT(OPTION_OWN_ADDRESS) | BIT(OPTION_NODE_ADDRESS) |
+                 BIT(OPTION_WITNESS_ADDRESS) | BIT(OPTION_NAME) | BIT(OPTION_CHECK) | BIT(OPTION_MAIL) | BIT(OPTION_MAIL_SERVER) |
+                 BIT(OPTION_DRILL) | BIT(OPTION_PROPOSAL) | BIT(OPTION_CONFIG) | BIT(OPTION_YES),
+         "turn this running server into a pair with the server NODE",
+         "Proposes a configuration for the application that runs here, or for the named units. After your\n"
+         "confirmation, prints a 'haven join' command for NODE and one for the witness, and hands the\n"
+         "services over to haven. If they do not work then, the server returns to its former state. Repeat\n"
+         "an interrupted command to continue. See haven-setup(8).\n\n"
+         "  haven setup web2 --witness\n"
+         "  haven setup web2 --witness --print >plan.conf    only the proposal\n"
+         "  haven setup web2 --config plan.conf              use the edited proposal\n",
+         command_setup},
         {"invite", "[NODE [ADDRESS...]]", 0, 1 + LINKS_MAX,
          BIT(OPTION_NODE) | BIT(OPTION_WITHIN) | BIT(OPTION_WITNESS),
          "invite a new server to join the cluster",

@@ -28,8 +28,11 @@ haven_sources = join_file_sources + files(
   'teardown/server.c', 'teardown/teardown.c',
   '../../database/mariadb/table_scan.c',
   '../../database/mysql_family/directory.c')
+setup_sources = files(
+  'setup/addresses.c', 'setup/checks.c', 'setup/command.c', 'setup/data.c', 'setup/handover.c', 'setup/jobs.c', 'setup/network.c',
+  'setup/proposal.c', 'setup/services.c', 'setup/switch.c', 'setup/waits.c', 'setup/writer.c')
 commands += {'haven': {
-  'sources': [haven_sources, revision_h],
+  'sources': [haven_sources, setup_sources, revision_h],
   'c_args': release,
   'dependencies': [agent, base, cluster, compose, config, data_configure, heartbeat, view, file_tree, firewall, disk_area, mirror_ipc, pill,
                    join, state,

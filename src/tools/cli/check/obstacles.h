@@ -28,3 +28,6 @@ void cli_check_source_address(const struct config_node *n, const struct config_g
                               const struct config_resource *r);
 /* The part of cli_find_missing_device() for a volume. */
 bool cli_find_volume_obstacle(const struct config_resource *r, char text[static OBSTACLE_TEXT_SIZE]);
+/* These two functions need neither a configuration nor DRBD's tools. */
+bool cli_kernel_supports_volumes(void);
+bool cli_can_move_into_volume(const char *path);

@@ -100,3 +100,20 @@ bool cli_find_volume_obstacle(const struct config_resource *r, char text[static 
         mount_table_free(&t);
         return found;
 }
+
+bool cli_kernel_supports_volumes(void)
+{
+        return access("/run/systemd/container", F_OK) != 0 && !lacks_module("drbd") && !lacks_module("loop");
+}
+
+bool cli_can_move_into_volume(const char *path)
+{
+        char text[OBSTACLE_TEXT_SIZE];
+        struct mount_table t;
+
+        if (mount_table_read("/proc/self/mountinfo", &t) != 0)
+                return false;
+        bool is_unusable = find_unusable_path(&t, path, text);
+        mount_table_free(&t);
+        return !is_unusable;
+}
