@@ -35,7 +35,7 @@ http {{
 HELPER_UNIT = "[Service]\nType=exec\nExecStartPre=/usr/sbin/nginx -tqc {config}\nExecStart=/usr/sbin/nginx -c {config} -g 'daemon off;'\n"
 RESTART_ALWAYS = "[Service]\nRestart=always\nRestartSec=3\n"
 
-# The group of docs/quickstart.md.
+# The group of docs/manual-setup.md.
 HAVEN_GROUP = """group web {{
     nodes    = {{alpha, beta}}
     failback = auto

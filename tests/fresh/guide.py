@@ -5,6 +5,7 @@ import subprocess
 
 import lab  # noqa: F401 (makes the lab's tests importable)
 import manual_page as page
+import pairing
 from lab import Guard, Watcher, wait_for
 from unmodified import ENVIRONMENT
 
@@ -17,11 +18,13 @@ class Guide(page.Play):
     def __init__(self, server, client):  # The base class would make its own servers.
         self.lab, self.server, self.client = client.lab, server, client
         self.printed = lambda: ""
-        self.invitation, self.joined = None, {}
+        self.invitation, self.joined, self.session = None, {}, None
         self.lab.nodes[:] = [server[name] for name in page.NAMES]
 
     def hosts(self, words):
         names = words.removeprefix("on ").split(", then on ")
+        if words == "on all":
+            return list(self.server)
         return names if names[0] in self.server else super().hosts(words)
 
     def invite(self, host, line):
@@ -42,7 +45,19 @@ class Guide(page.Play):
             self.joined[host] = self.server[host].sh(self.join_command(len(self.joined)), check=False)
         return self.joined[host]
 
+    def set_up(self, line):
+        """Also types the commands that `haven setup` prints, with options in place of the answers. A repetition has the same result."""
+        self.session = self.session or pairing.Session(self.server["web1"], self.server, "%s --yes %s" % (line, pairing.ANSWERS)).finish()
+        return self.session
+
     def type(self, host, line):
+        if line.startswith("haven setup") or (self.session and line.startswith("haven join")):
+            return self.set_up(line)
+        if line.startswith("sed -i"):
+            assert line in self.session.stdout
+            return pairing.change_network(self.server[host], self.session.stdout)
+        if line == "haven teardown":
+            line += " --yes"
         if line.startswith("haven invite"):
             return self.invite(host, line)
         if line.startswith("haven join"):
@@ -64,6 +79,9 @@ class Guide(page.Play):
         what, name = step.head.split()
         if what == "verified":
             super().hand(step)
+        elif what == "healthy":
+            self.server[name].wait_up()
+            wait_for(lambda: self.server[name].sh("haven health", check=False).returncode == 0, PATIENCE, "the cluster is healthy", 1)
         elif what == "power_cut":
             self.server[name].sh("sync -f /")  # A reader is slow enough for the kernel to write the edited files.
             self.server[name].cut_power()

@@ -108,7 +108,7 @@ class ShopGuide(Guide):
     def __init__(self, shop):
         super().__init__(shop.server, shop.client)
         self.shop = shop
-        self.steps = [step._replace(body=[line.replace("php8.2-fpm", shop.php) for line in step.body]) for step in page.steps(PAGE)]
+        self.steps = page.steps(PAGE)
 
     def type(self, host, line):
         done = super().type(host, line)
@@ -118,13 +118,8 @@ class ShopGuide(Guide):
         return done
 
     def hand(self, step):
-        what, name = step.head.split()
-        if what == "readdress":
-            self.server[name].sh("sed -i s/192.168.0.111/192.168.0.1/ /etc/network/interfaces")
-            self.server[name].address["eth0"] = "192.168.0.1"
-        else:
-            assert what == "healthy"
-            self.shop.wait_healthy()
+        assert step.head == "healthy web1"
+        self.shop.wait_healthy()
 
 
 class Pair(Shop):
@@ -167,7 +162,7 @@ class Pair(Shop):
     def switch_on(self, machine):
         """Discards the files that the returning node has quarantined, as the health report advises."""
         def discard():
-            for path in ("/var/www", "/var/lib/php/sessions"):
+            for path in ("/var/www/shop", "/var/lib/php/sessions"):
                 machine.sh("haven mirror discard " + path, check=False)
             return self.is_healthy(machine)
 
@@ -177,13 +172,14 @@ class Pair(Shop):
                  lambda: machine.sh("haven status", check=False).stdout, 2)
 
     def replace(self, machine):
-        """Follows "Replacing or reinstalling a node" of docs/operations.md, and the guide for what the shop needs besides."""
+        """Follows "Replacing or reinstalling a node" of docs/operations.md, with the firewall and the units of the shop."""
         survivor, name = self.active(), machine.name
         machine.remove()
         new = self.add_server(name, page.NAMES.index(name) + 1)
         self.lab.nodes[:] = [self.server[each] for each in page.NAMES]
         self.guide.invite(survivor.name, "haven invite " + name)
-        assert self.guide.join(name).returncode == 0, self.guide.join(name)
-        new.sh("\n".join(line for step in self.handover if step.head in ("on web2", "on web2, then on web1") for line in step.body
-                         if not line.startswith(("haven join", "haven init"))))
+        new.sh(self.guide.join_command(0) + " --yes\nhaven firewall --open nftables | nft -f -\n"
+               "haven firewall --open nftables >>/etc/nftables.conf\n"
+               "systemctl disable --now nginx %s mariadb.socket mariadb certbot.timer phpsessionclean.timer\n"
+               "systemctl enable --now havend" % self.php)
         wait_for(lambda: survivor.sh("haven copy --yes", check=False).returncode == 0, PATIENCE, "the configuration is copied", 1)

@@ -1,12 +1,23 @@
-"""Executes the quick start and the web shop guide on machines with an unmodified Debian."""
+"""Executes the quick start, the manual set-up and the web shop guide on machines with an unmodified Debian."""
 import visitors
 import year
 from guide import PATIENCE, Guide, page
+from installations import AVAILABLE
 from lab import now
 from shop import Pair
 
 
 def test_quick_start(debian):
+    server = {name: debian.add(name, number, available=AVAILABLE) for name, number in (("web1", 111), ("web2", 2), ("witness", 9))}
+    server["witness"].sh("apt-get install -y haven-witness")
+    server["web1"].sh("apt-get install -y nginx; echo coffee >/var/www/html/index.html")
+    guide = Guide(server, debian.lab.add_client(networks=debian.lab.networks))
+    guide.follow(page.steps("docs/quickstart.md"))
+    assert guide.client.run("curl", "-s", "--noproxy", "*", page.ADDRESS).stdout == "coffee\n"
+    assert server["web1"].sh("systemctl is-enabled havend nginx", check=False).stdout.split() == ["disabled", "enabled"]
+
+
+def test_manual_set_up(debian):
     server = {name: debian.add(name, number, available=["nginx"]) for number, name in enumerate(page.NAMES, 1)}
     guide = Guide(server, debian.lab.add_client(networks=debian.lab.networks))
     with guide.guarded():

@@ -88,7 +88,8 @@ def renew_certificate(shop):
     old = served()
     shop.active().sh("certbot renew -q --force-renewal --no-random-sleep-on-renew")
     new = wait_for(lambda: served() != old and served(), PATIENCE, "nginx presents the new certificate", 0.5)
-    assert {node.sh("openssl x509 -in " + CERTIFICATE).stdout for node in shop.nodes()} == {new}
+    wait_for(lambda: {node.sh("openssl x509 -in " + CERTIFICATE).stdout for node in shop.nodes()} == {new}, PATIENCE,
+             "all nodes have the new certificate", 0.5)
 
 
 @event("deployment", harmless=True)

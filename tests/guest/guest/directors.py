@@ -26,7 +26,7 @@ def blocks(page, language):
 
 def guide_config():
     """The quick start's cluster, with the guide's group in the place of its own."""
-    return blocks("docs/quickstart.md", "haven")[0].split("group web")[0] + blocks(GUIDE, "haven")[0]
+    return blocks("docs/manual-setup.md", "haven")[0].split("group web")[0] + blocks(GUIDE, "haven")[0]
 
 
 class Director(Guest):

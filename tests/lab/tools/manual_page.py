@@ -1,4 +1,4 @@
-"""Executes a page of the manual word by word, on servers with a real systemd. The default page is the quick start; a fixture selects
+"""Executes a page of the manual word by word, on servers with a real systemd. The default page is the manual set-up; a fixture selects
 another one by patching PAGE, NAMES, PATIENCE, STAND_INS and FOLDED in this module.
 
 STAND_INS replaces the commands that the lab cannot run as they are written. A page has these kinds of steps:
@@ -7,7 +7,8 @@ STAND_INS replaces the commands that the lab cannot run as they are written. A p
     ```text     the output of the preceding command, which is repeated until its output matches. Numbers that vary between runs count
                 as equal, and a line `...` matches any number of lines
     ```haven    # web1|both: the file to write, `added to` a file, or `instead of the line ...`
-    <!-- lab: power_cut web1 -->    a manual action"""
+    <!-- lab: power_cut web1 -->    a manual action
+    <!-- lab: new machines -->      the beginning of another part, which is executed by itself"""
 import collections
 import json
 import os
@@ -18,7 +19,7 @@ from lab import wait_for
 from lab.server import Server, install_haven
 from lab.tools import ROOT, with_installed_postgresql
 
-PAGE = "docs/quickstart.md"
+PAGE = "docs/manual-setup.md"
 CHECKS_PAGE = "docs/health-checks.md"
 NAMES = ["web1", "web2"]
 CONFIG = "/etc/haven/haven.conf"
@@ -66,15 +67,17 @@ STAND_INS = {
 }
 
 
-def steps(page=PAGE):
-    """The page's steps, in order. A fence that is of no known kind, or never closed, is a mistake."""
+def steps(page=PAGE, part=0):
+    """The steps of a part of the page, in order. A fence that is of no known kind, or never closed, is a mistake."""
     with open(os.path.join(ROOT, page), encoding="utf-8") as f:
         text = with_installed_postgresql(f.read())
-    found, lines = [], iter(enumerate(text.split("\n"), 1))
+    parts, lines = [[]], iter(enumerate(text.split("\n"), 1))
     for number, line in lines:
         hand = re.fullmatch(r"<!-- lab: (.*) -->", line)
-        if hand:
-            found.append(Step("hand", hand.group(1), [], number))
+        if hand and hand.group(1) == "new machines":
+            parts.append([])
+        elif hand:
+            parts[-1].append(Step("hand", hand.group(1), [], number))
         elif line.startswith("```"):
             body = []
             for _, inside in lines:
@@ -85,8 +88,8 @@ def steps(page=PAGE):
                 raise AssertionError("%s:%d: is never closed" % (page, number))
             kind = line[3:]
             head = "" if kind == "text" else body.pop(0).removeprefix("# ")
-            found.append(Step(kind, head, body, number))
-    return found
+            parts[-1].append(Step(kind, head, body, number))
+    return parts[part]
 
 
 def fold(text):

@@ -1,4 +1,4 @@
-"""Executes docs/quickstart.md and docs/health-checks.md. See manual_page.py for the notation.
+"""Executes docs/manual-setup.md and docs/health-checks.md. See manual_page.py for the notation.
 
 The pages show `service nginx`, so the servers have a real systemd, with Debian's unit of nginx and haven's own unit as `make install`
 leaves it (lab/server.py)."""

@@ -13,6 +13,7 @@ from lab.server import UNITS, Server
 from lab.tools import PG_VERSION, ROOT
 
 PAGE = "docs/databases.md"
+MANUAL_PAGE = "docs/manual-setup.md"
 NAMES = ["db1", "db2"]
 CONFIG = "/etc/postgresql/%s/main" % PG_VERSION
 GENERATOR = "/lib/systemd/system-generators/postgresql-generator"
@@ -24,22 +25,30 @@ WantedBy=multi-user.target
 """
 
 
-def split_at_configuration(path):
-    """Returns the steps of a page before, in and after its section "Configure the cluster", and the text of that section."""
-    with open(os.path.join(ROOT, path), encoding="utf-8") as f:
-        before, rest = f.read().split("## Configure the cluster")
-    text, steps = rest.split("\n## ")[0], page.steps(path)
-    first, last = before.count("\n"), (before + text).count("\n")
-    return [s for s in steps if s.line <= first], [s for s in steps if first < s.line <= last], [s for s in steps if s.line > last], text
+def manual_steps(server="postgresql"):
+    """The procedure of docs/manual-setup.md for a database, with the names that its table has for this server."""
+    steps = page.steps(MANUAL_PAGE, 1)
+    if server == "postgresql":
+        return steps
+    with open(os.path.join(ROOT, MANUAL_PAGE), encoding="utf-8") as f:
+        [row] = [line for line in f if "`%s main" % server in line]
+    *packages, directory, section, unit = re.findall(r"`(.*?)`", row)
+
+    def translate(line):
+        if line.startswith("apt-get"):
+            return "apt-get install -y " + " ".join(packages)
+        if line.startswith("scp -p /etc/postgresql"):
+            return "scp -rp %s db2:/etc/" % directory
+        return "    " + section if "postgresql main" in line else line.replace("postgresql", unit)
+
+    return [step._replace(body=list(map(translate, step.body))) for step in steps]
 
 
-def steps_of_guide(path):
-    """The steps of a guide that configures the cluster as this tutorial does, with its own line for the database."""
-    before, _, after, text = split_at_configuration(path)
-    [database] = re.findall(r"(?m)^    \w+ main .*", text)
-    shared = [step._replace(body=[database if "postgresql main" in line else line for line in step.body])
-              for step in split_at_configuration(PAGE)[1]]
-    return before + shared + after
+def steps_of_guide(path, server="postgresql"):
+    """These servers share the programs of the host, so the manual procedure replaces `haven setup`, which tests/fresh runs."""
+    set_up, *rest = page.steps(path)
+    assert set_up.body[0].startswith("haven setup db2")
+    return manual_steps(server) + rest
 
 
 def install_postgresql(play, name):

@@ -75,7 +75,7 @@ def start_postgresql(play):
     require("pgbackrest")
     tutorial.install_postgresql(play, "db1")
     tutorial.use(play.server["db1"])
-    for step in page.steps(tutorial.PAGE):
+    for step in tutorial.steps_of_guide(tutorial.PAGE):
         if step.kind == "hand":
             break
         {"sh": play.sh, "text": play.text, "haven": play.haven}[step.kind](step)
@@ -139,12 +139,8 @@ def start_mariadb(play):
     install_mariadb(play.server["db1"], "flush privileges;\ncreate database shop;\ncreate user shop;\ngrant all on shop.* to shop;\n"
                                         "create table shop.orders (what text);\ninsert into shop.orders values ('coffee');")
     install_mariadb(play.server["db2"], "select 1;")
-    for step in page.steps(tutorial.PAGE):
-        if "haven status" in step.body:
-            break
-        lines = [line.replace("postgresql main { data = /var/lib/postgresql/%s/main }" % PG_VERSION,
-                              "mariadb main { data = /var/lib/mysql }") for line in step.body]
-        lines = [line for line in lines if "postgresql" not in line]
+    for step in tutorial.manual_steps("mariadb"):
+        lines = [line for line in step.body if not line.startswith(("apt-get", "scp -rp", "systemctl disable"))]
         if lines:
             {"sh": play.sh, "haven": play.haven}[step.kind](step._replace(body=lines))
     wait_for(lambda: play.server["db1"].sh("haven status", check=False).returncode == 0, 60, "havend runs")

@@ -1,6 +1,5 @@
 """docs/databases.md, typed word by word into two servers with Debian's PostgreSQL and a witness (see manual_page.py)."""
 import database_tutorial
-import manual_page as page
 from database_tutorial import PAGE, install_postgresql, use
 
 play = database_tutorial.play
@@ -11,7 +10,7 @@ def test_a_database_becomes_a_pair(play):
     use(play.server["db1"])
     kinds = {"sh": play.sh, "text": play.text, "haven": play.haven, "hand": play.hand}
     try:
-        for step in page.steps(PAGE):
+        for step in database_tutorial.steps_of_guide(PAGE):
             kinds[step.kind](step)
     except (AssertionError, TimeoutError):
         print(play.story())

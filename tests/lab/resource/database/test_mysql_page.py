@@ -71,7 +71,7 @@ def play(request, monkeypatch):
     monkeypatch.setattr(page, "FOLDED", [*page.FOLDED, (r" at \d+", "")])
     monkeypatch.setattr(page, "STAND_INS", {
         **page.STAND_INS, "apt-get install -y mysql-server": install_mysql, "systemctl enable --now mysql": start_mysql,
-        "scp -p /etc/mysql/mysql.conf.d/*.cnf db2:/etc/mysql/mysql.conf.d/": copy_options,
+        "scp -rp /etc/mysql db2:/etc/": copy_options,
         "scp -p /etc/haven/key witness:/etc/haven/shop.key": database_tutorial.copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = Play(lab)
@@ -90,7 +90,7 @@ def test_a_server_is_handed_over_and_taken_back(play):
     before = db1.sh(state).stdout
     kinds = {"sh": play.sh, "text": play.text, "haven": play.haven}
     try:
-        for step in database_tutorial.steps_of_guide(PAGE):
+        for step in database_tutorial.steps_of_guide(PAGE, "mysql"):
             kinds[step.kind](step)
     except (AssertionError, TimeoutError):
         print(play.story())

@@ -1,0 +1,145 @@
+"""`haven setup` on an unmodified Debian, with a plain second server. The applications are those of installations.py."""
+import re
+
+import pytest
+
+import pairing
+from installations import PATIENCE, Notes, Redis, WordPress
+from lab import now, wait_for
+from lab.post import Post
+from virtual import UserModeMachine
+
+EXTRA_OUTAGE = 5  # seconds beyond the application's own restart
+UNSYNCED_LOSS = 5
+# What the command prints at the beginning of each step.
+STEPS = ["adding the address", "web2 can join", "the witness can join", "starting the cluster", "handing the services over",
+         "the services run under haven", "copying the data"]
+STATE = """systemctl list-unit-files --no-legend --state=enabled; systemctl list-units --no-legend --plain --type=service,timer,socket --state=active |
+        cut -d' ' -f1 | grep -v '^user'; ls /etc/systemd/system/*.d 2>/dev/null || true"""
+
+
+def begin(site, command=pairing.COMMAND, typed=None):
+    return pairing.Session(site.web1, {"web2": site.web2, "witness": site.witness}, command, typed)
+
+
+def restart_time(site):
+    start = now()
+    site.web1.sh("systemctl stop %s; systemctl start %s" % (" ".join(reversed(site.units)), " ".join(site.units)))
+    return site.outage(start)
+
+
+def wait_healthy(machine):
+    wait_for(lambda: machine.sh("haven health", check=False).returncode == 0, PATIENCE,
+             lambda: machine.sh("haven health; haven status", check=False).stdout, 1)
+
+
+def check_power_cut(site, proposal):
+    """Only the files of the last seconds may be lost, and only if the proposal has said so."""
+    cut = site.web1.cut_power()
+    site.wait_served()
+    lost = site.lost(site.web2)
+    print("the power cut: an outage of %.1f s, and %d lost writes" % (site.outage(cut), len(lost)))
+    may_lose_files = "In a mirror" in proposal or (site.kinds != Redis.kinds and "In the volume" in proposal)
+    assert [write for write in lost if not (may_lose_files and write["kind"] == "file" and 0 <= cut - write["at"] + 1 <= UNSYNCED_LOSS + 1)] == []
+    return lost
+
+
+def check_way_back(site, before, lost=()):
+    site.web1.sh("haven teardown --yes", timeout=pairing.PATIENCE)
+    site.wait_served()
+    assert site.lost(site.web1) == list(lost)
+    assert site.web1.sh(STATE).stdout == before
+
+
+@pytest.mark.parametrize("application, kind", [
+    pytest.param(WordPress, None, id="wordpress"), pytest.param(Notes, None, id="postgresql"), pytest.param(Redis, None, id="redis"),
+    pytest.param(Notes, UserModeMachine, id="postgresql-with-a-volume"), pytest.param(Redis, UserModeMachine, id="redis-with-a-volume")])
+def test_three_commands_make_a_pair(debian, application, kind):
+    site = application(debian, kind)
+    post = Post(site.lab, site.lab.add_machine("post", 25, site.lab.networks))
+    post.start()
+    own_restart, before, start = restart_time(site), site.web1.sh(STATE).stdout, now()
+
+    done = begin(site, pairing.COMMAND + " --mail ops@example.org --mail-server 192.168.0.25").finish()
+    outage = site.outage(start)
+    print("the set-up: an outage of %.1f s; the application's own restart takes %.1f s" % (outage, own_restart))
+    assert done.returncode == 0
+    assert ("volume web" in done.stdout) == bool(kind)
+    assert not re.search(r"service (ssh|cron|dbus|systemd)", done.stdout)
+    assert site.web1.sh("cat /etc/haven/haven.conf").stdout in done.stdout
+    assert outage <= own_restart + EXTRA_OUTAGE
+    pairing.change_network(site.web1, done.stdout)
+    wait_healthy(site.web1)
+    assert site.lost(site.web1) == [] and post.mails() == []
+
+    lost = check_power_cut(site, done.stdout)
+    post.wait(1, "the mail about the power cut", PATIENCE)
+    assert "flapping" not in str(post.mails())
+    site.web1.switch_on()
+    site.web1.wait_up()
+    wait_for(lambda: "would fail over to web1" in site.web2.sh("haven status").stdout, PATIENCE, "web1 has caught up", 1)
+    check_way_back(site, before, lost)
+
+
+def test_questions_and_drill_at_a_terminal(debian):
+    """The server also survives a boot before its network configuration was changed."""
+    site = Redis(debian)
+    refused = site.web1.sh("haven setup web2 --witness", check=False)
+    assert refused.returncode == 1 and "--node-address" in refused.stderr
+    taken = site.web1.sh(pairing.COMMAND.replace("--own-address 192.168.0.1", "--own-address 192.168.0.9"), check=False)
+    assert taken.returncode == 1 and "already uses 192.168.0.9" in taken.stderr
+    site.web1.sh("haven setup --print | grep -q 'service redis-server'; test ! -e /etc/haven/haven.conf; test ! -e /var/lib/haven/setup")
+
+    done = begin(site, "haven setup web2 --witness", ["192.168.0.2", pairing.OWN_ADDRESS, "192.168.0.9", "", "y", "y"]).finish()
+    assert done.returncode == 0 and "web is back on web1" in done.stdout
+    again = site.web1.sh("haven setup web2 --json").stdout
+    assert '"changed":false' in again.replace(" ", "")
+
+    site.web1.reboot()
+    wait_for(lambda: "would fail over to web1" in site.web2.sh("haven status").stdout, PATIENCE, "web1 is a standby", 1)
+    site.wait_served()
+    assert site.lost(site.web2) == []
+
+
+def test_killed_set_up_continues(debian):
+    site = Notes(debian)
+    for step in STEPS[:-2] + STEPS[-1:]:  # The switch goes on without the command, so its end is not printed again.
+        begin(site).kill_after(step)
+        site.wait_served()
+    assert begin(site).finish().returncode == 0
+    wait_healthy(site.web1)
+    site.web1.sh("haven move web web2")
+    site.wait_served()
+    assert site.lost(site.web2) == []
+
+
+def test_killed_set_up_is_undone(debian):
+    site = Notes(debian)
+    before = site.web1.sh(STATE).stdout
+    for step in STEPS:
+        print("killing the command after: " + step)
+        session = begin(site)
+        session.kill_after(step)
+        site.web1.sh("flock /run/haven-setup.lock true")
+        check_way_back(site, before)
+        site.web1.sh("ip address delete %s/24 dev eth0" % pairing.OWN_ADDRESS, check=False)
+
+
+def test_failed_handover_returns_to_the_former_state(debian):
+    """The check of an edited proposal has a wrong port. A second attempt then succeeds."""
+    site = Notes(debian)
+    state = STATE + "; ip -o -4 address | awk '{print $4}'; cd /; runuser -u postgres -- psql -Atc 'select rolname from pg_roles'"
+    before = site.web1.sh(state).stdout
+    site.web1.sh("haven setup web2 --print %s | sed 's/8080\\/ }/8081\\/ }/; s/service notes { }/service notes { start-timeout = 5s }/' >plan.conf"
+                 % pairing.ANSWERS)
+
+    done = begin(site, "haven setup web2 --yes --config plan.conf").finish()
+    assert done.returncode == 1 and "8081" in done.stdout and "serves without haven again" in done.stdout
+    site.wait_served()
+    assert site.lost(site.web1) == []
+    assert site.web1.sh(state).stdout == before
+
+    assert begin(site).finish().returncode == 0
+    site.web1.sh("haven move web web2")
+    site.wait_served()
+    assert site.lost(site.web2) == []
