@@ -12,7 +12,7 @@ from virtual import UserModeMachine
 EXTRA_OUTAGE = 5  # seconds beyond the application's own restart
 UNSYNCED_LOSS = 5
 # What the command prints at the beginning of each step.
-STEPS = ["adding the address", "web2 can join", "the witness can join", "starting the cluster", "handing the services over",
+STEPS = ["preparing web1", "web2 can join", "the witness can join", "handing the services over",
          "the services run under haven", "copying the data"]
 STATE = """systemctl list-unit-files --no-legend --state=enabled; systemctl list-units --no-legend --plain --type=service,timer,socket --state=active |
         cut -d' ' -f1 | grep -v '^user'; ls /etc/systemd/system/*.d 2>/dev/null || true"""
@@ -101,44 +101,32 @@ def test_questions_and_drill_at_a_terminal(debian):
     assert site.lost(site.web2) == []
 
 
-def test_killed_set_up_continues(debian):
-    site = Notes(debian)
-    for step in STEPS[:-2] + STEPS[-1:]:  # The switch goes on without the command, so its end is not printed again.
-        begin(site).kill_after(step)
-        site.wait_served()
-    assert begin(site).finish().returncode == 0
-    wait_healthy(site.web1)
-    site.web1.sh("haven move web web2")
-    site.wait_served()
-    assert site.lost(site.web2) == []
-
-
-def test_killed_set_up_is_undone(debian):
-    site = Notes(debian)
-    before = site.web1.sh(STATE).stdout
-    for step in STEPS:
-        print("killing the command after: " + step)
-        session = begin(site)
-        session.kill_after(step)
-        site.web1.sh("flock /run/haven-setup.lock true")
-        check_way_back(site, before)
-        site.web1.sh("ip address delete %s/24 dev eth0" % pairing.OWN_ADDRESS, check=False)
-
-
-def test_failed_handover_returns_to_the_former_state(debian):
-    """The check of an edited proposal has a wrong port. A second attempt then succeeds."""
-    site = Notes(debian)
-    state = STATE + "; ip -o -4 address | awk '{print $4}'; cd /; runuser -u postgres -- psql -Atc 'select rolname from pg_roles'"
-    before = site.web1.sh(state).stdout
-    site.web1.sh("haven setup web2 --print %s | sed 's/8080\\/ }/8081\\/ }/; s/service notes { }/service notes { start-timeout = 5s }/' >plan.conf"
-                 % pairing.ANSWERS)
-
+def check_failed_handover(site, before):
+    """The check of an edited proposal has a wrong port."""
+    other = "ip -o -4 address | awk '{print $4}'; cd /; runuser -u postgres -- psql -Atc 'select rolname from pg_roles'"
+    other_before, plan = site.web1.sh(other).stdout, site.web1.sh("haven setup web2 --print " + pairing.ANSWERS).stdout
+    site.web1.write("plan.conf", plan.replace(":8080/", ":8081/").replace("service notes { }", "service notes { start-timeout = 5s }"))
     done = begin(site, "haven setup web2 --yes --config plan.conf").finish()
     assert done.returncode == 1 and "8081" in done.stdout and "serves without haven again" in done.stdout
     site.wait_served()
     assert site.lost(site.web1) == []
-    assert site.web1.sh(state).stdout == before
+    assert (site.web1.sh(STATE).stdout, site.web1.sh(other).stdout) == (before, other_before)
 
+
+def test_failed_and_killed_set_ups(debian):
+    """One installation serves all attempts, because each must also leave web2 fit for the next."""
+    site = Notes(debian)
+    before = site.web1.sh(STATE).stdout
+    check_failed_handover(site, before)
+    for step in STEPS:
+        print("undoing the set-up after: " + step)
+        begin(site).kill_after(step)
+        site.web1.sh("flock /run/haven-setup.lock true")  # The switch continues without the command.
+        check_way_back(site, before)
+    for step in STEPS:
+        print("repeating the set-up after: " + step)
+        begin(site).kill_after(step)
+        site.wait_served()
     assert begin(site).finish().returncode == 0
     site.web1.sh("haven move web web2")
     site.wait_served()

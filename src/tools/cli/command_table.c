@@ -451,8 +451,9 @@ const struct command cli_commands[] = {
          command_init},
         {"setup", "NODE [UNIT...]", 0, 1 + RESOURCES_MAX,
          BIT(OPTION_WITNESS) | BIT(OPTION_ADDRESS) | BIT(OPTION_OWN_ADDRESS) | BIT(OPTION_NODE_ADDRESS) |
-                 BIT(OPTION_WITNESS_ADDRESS) | BIT(OPTION_NAME) | BIT(OPTION_CHECK) | BIT(OPTION_MAIL) | BIT(OPTION_MAIL_SERVER) |
-                 BIT(OPTION_DRILL) | BIT(OPTION_PROPOSAL) | BIT(OPTION_CONFIG) | BIT(OPTION_YES),
+                 BIT(OPTION_WITNESS_ADDRESS) | BIT(OPTION_NAME) | BIT(OPTION_CHECK) | BIT(OPTION_MAIL) |
+                 BIT(OPTION_MAIL_SERVER) | BIT(OPTION_DRILL) | BIT(OPTION_PROPOSAL) | BIT(OPTION_CONFIG) |
+                 BIT(OPTION_YES),
          "turn this running server into a pair with the server NODE",
          "Proposes a configuration for the application that runs here, or for the named units. After your\n"
          "confirmation, prints a 'haven join' command for NODE and one for the witness, and hands the\n"

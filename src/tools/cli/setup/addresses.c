@@ -40,7 +40,8 @@ static bool obtain_address(const struct proposal *p, enum cli_option option, con
                 return p->args->given[OPTION_PROPOSAL] || !cli_fail("--%s is missing: %s", name, question);
         text_format(host, sizeof(host), "%.*s", (int)strcspn(answer, "/"), answer);
         return resolve(host, text) ||
-               !cli_fail("--%s: '%s' is neither an address nor a known host name; nothing was changed", name, answer);
+               !cli_fail("--%s: '%s' is neither an address nor a known host name; nothing was changed", name,
+                         answer);
 }
 
 /* Returns this machine's addresses in the network of the second server. While that is unknown, the gateway stands for it. */
@@ -55,8 +56,10 @@ static json_t *find_shared_network(struct proposal *p)
         json_copy_string(json_array_get(local, 0), "device", n->device, sizeof(n->device));
         n->prefix = (int)json_get_integer(json_array_get(local, 0), "prefixlen");
         if (route && n->device[0] && !json_has_string(route, "dev", n->device))
-                proposal_note(p->doubts, "The virtual IP is on %s. Clients that come through %s will not follow a failover; see networks.md.",
-                              n->device, json_get_string(route, "dev"));
+                proposal_note(
+                        p->doubts,
+                        "The virtual IP is on %s. Clients that come through %s will not follow a failover; see networks.md.",
+                        n->device, json_get_string(route, "dev"));
         return local;
 }
 
@@ -65,9 +68,8 @@ static const json_t *find_entry(const json_t *local, const char *address, bool i
         json_t *entry;
         size_t i;
 
-        json_array_foreach(local, i, entry)
-                if (json_has_string(entry, "local", address) == is_equal)
-                        return entry;
+        json_array_foreach(local, i,
+                           entry) if (json_has_string(entry, "local", address) == is_equal) return entry;
         return NULL;
 }
 
@@ -101,10 +103,12 @@ static bool choose_own_address(struct proposal *p, const json_t *local)
 
         if (n->own[0] || json_copy_string(other, "local", n->own, sizeof(n->own)))
                 return true;
-        return obtain_address(p, OPTION_OWN_ADDRESS,
-                              PATH_FORMAT("%s will move with the application. An unused address in its network for %s itself",
-                                          n->virtual, p->self),
-                              n->own);
+        return obtain_address(
+                p, OPTION_OWN_ADDRESS,
+                PATH_FORMAT(
+                        "%s will move with the application. An unused address in its network for %s itself",
+                        n->virtual, p->self),
+                n->own);
 }
 
 static bool choose_local_addresses(struct proposal *p, const json_t *local)
@@ -115,19 +119,26 @@ static bool choose_local_addresses(struct proposal *p, const json_t *local)
             !choose_virtual_ip(p, local) || !choose_own_address(p, local))
                 return false;
         const json_t *virtual = find_entry(local, n->virtual, true), *own = find_entry(local, n->own, true);
-        json_copy_string(virtual ? virtual : json_array_get(local, 0), "local", n->present, sizeof(n->present));
+        json_copy_string(virtual ? virtual : json_array_get(local, 0), "local", n->present,
+                         sizeof(n->present));
         if (!is_in_network(n, n->virtual) || !is_in_network(n, n->own))
-                return !cli_fail("%s is not in the network of %s/%d; choose an unused address in that network",
-                                 is_in_network(n, n->own) ? n->virtual : n->own, n->present, n->prefix);
+                return !cli_fail(
+                        "%s is not in the network of %s/%d; choose an unused address in that network",
+                        is_in_network(n, n->own) ? n->virtual : n->own, n->present, n->prefix);
         if (json_get_bool(virtual, "dynamic"))
-                return !cli_fail("%s is assigned automatically, so it cannot move; give an unused address with --address",
-                                 n->virtual);
+                return !cli_fail(
+                        "%s is assigned automatically, so it cannot move; give an unused address with --address",
+                        n->virtual);
         if (json_get_bool(own, "dynamic"))
-                proposal_note(p->doubts, "%s is assigned automatically. Reserve it for %s, because a node's address must not change.",
-                              n->own, p->self);
+                proposal_note(
+                        p->doubts,
+                        "%s is assigned automatically. Reserve it for %s, because a node's address must not change.",
+                        n->own, p->self);
         if (!virtual && n->virtual[0])
-                proposal_note(p->doubts, "Only clients that use %s follow a failover. Change the names in DNS that lead to %s.",
-                              n->virtual, n->present);
+                proposal_note(
+                        p->doubts,
+                        "Only clients that use %s follow a failover. Change the names in DNS that lead to %s.",
+                        n->virtual, n->present);
         return true;
 }
 
@@ -140,14 +151,19 @@ bool proposal_find_addresses(struct proposal *p)
                 return false;
         json_auto_t *local = find_shared_network(p);
         if (!n->device[0])
-                return !cli_fail("%s is in no network of this server, so an address cannot move between them; check --node-address, or see cloud.md and bgp.md",
-                                 n->peer[0] ? n->peer : p->peer);
+                return !cli_fail(
+                        "%s is in no network of this server, so an address cannot move between them; check --node-address, or see cloud.md and bgp.md",
+                        n->peer[0] ? n->peer : p->peer);
         if (!choose_local_addresses(p, local))
                 return false;
         if (p->has_witness || !n->gateway[0]) {
                 p->has_witness = true;
-                return obtain_address(p, OPTION_WITNESS_ADDRESS, "The address of a third machine, which will be the witness", n->witness);
+                return obtain_address(p, OPTION_WITNESS_ADDRESS,
+                                      "The address of a third machine, which will be the witness",
+                                      n->witness);
         }
-        proposal_note(p->losses, "Without --witness, both nodes serve while they reach the gateway but not each other, and the writes of one are then lost.");
+        proposal_note(
+                p->losses,
+                "Without --witness, both nodes serve while they reach the gateway but not each other, and the writes of one are then lost.");
         return true;
 }

@@ -27,10 +27,12 @@ struct candidate {
 };
 
 /* The message of the result is not valid. */
-static struct probe_outcome try_check(const char *type, const char *settings, char why[static REASON_TEXT_SIZE])
+static struct probe_outcome try_check(const char *type, const char *settings,
+                                      char why[static REASON_TEXT_SIZE])
 {
         auto_config struct config *c = cli_parse_trial_group(
-                "address 192.0.2.2/24 { } ", PATH_FORMAT("check %s { %s interval = 5s timeout = 5s }", type, settings));
+                "address 192.0.2.2/24 { } ",
+                PATH_FORMAT("check %s { %s interval = 5s timeout = 5s }", type, settings));
         struct checker_packet report;
 
         text_copy(why, REASON_TEXT_SIZE, "the check cannot be run");
@@ -57,8 +59,8 @@ static const char *format_url(char url[static 128], const char *scheme, const ch
 static void try_http(const struct proposal *p, const char *scheme, int port, struct candidate *best)
 {
         char url[128], why[REASON_TEXT_SIZE];
-        struct probe_outcome outcome =
-                try_check("http", PATH_FORMAT("url = \"%s\"", format_url(url, scheme, p->network.present, port)), why);
+        struct probe_outcome outcome = try_check(
+                "http", PATH_FORMAT("url = \"%s\"", format_url(url, scheme, p->network.present, port)), why);
         int status = outcome.reason == REASON_OK || outcome.reason == REASON_BAD_STATUS ? outcome.detail : 0;
         /* A server for HTTPS answers plain requests with 400. */
         enum merit merit = status < 200 || status == 400 || status >= 500 ? NO_CHECK
@@ -70,7 +72,8 @@ static void try_http(const struct proposal *p, const char *scheme, int port, str
                 return;
         *best = (struct candidate){.merit = merit, .type = "http"};
         format_url(url, scheme, get_virtual_ip(p), port);
-        text_format(best->settings, sizeof(best->settings), strchr(url, '[') ? "url = \"%s\"%s" : "url = %s%s", url,
+        text_format(best->settings, sizeof(best->settings),
+                    strchr(url, '[') ? "url = \"%s\"%s" : "url = %s%s", url,
                     merit == GETS_REFUSAL ? PATH_FORMAT("  status = {200-399, %d}", status) : "");
         text_format(best->reason, sizeof(best->reason), "has status %d now", status);
 }
@@ -81,10 +84,12 @@ static void try_protocol(const struct proposal *p, const char *type, int port, s
         char why[REASON_TEXT_SIZE];
 
         if (merit <= best->merit ||
-            try_check(type, PATH_FORMAT("address = %s port = %d", p->network.present, port), why).reason != REASON_OK)
+            try_check(type, PATH_FORMAT("address = %s port = %d", p->network.present, port), why).reason !=
+                    REASON_OK)
                 return;
         *best = (struct candidate){.merit = merit, .type = type, .reason = "passes now"};
-        text_format(best->settings, sizeof(best->settings), "address = %s  port = %d", get_virtual_ip(p), port);
+        text_format(best->settings, sizeof(best->settings), "address = %s  port = %d", get_virtual_ip(p),
+                    port);
 }
 
 /* The registered port of another protocol gets no HTTP request, which its server might log as an attack. */
@@ -115,8 +120,10 @@ static bool follows_virtual_ip(struct proposal *p, const char *unit, const char 
         if (TEXT_IS_ONE_OF(address, "0.0.0.0", "::", p->network.virtual))
                 return true;
         if (strcmp(address, p->network.present) == 0)
-                proposal_note(p->doubts, "%s listens on port %d of %s, which %s will not have. Let it listen on all addresses.",
-                              proposal_short_name(unit), port, address, p->peer);
+                proposal_note(
+                        p->doubts,
+                        "%s listens on port %d of %s, which %s will not have. Let it listen on all addresses.",
+                        proposal_short_name(unit), port, address, p->peer);
         return false;
 }
 
@@ -138,8 +145,9 @@ static json_t *list_ports(struct proposal *p, const char *unit)
                         json_object_set_new(ports, PATH_FORMAT("%d", port), json_integer(port));
         }
         set_add_words(words, json_get_string(json_object_get(p->units, unit), "Listen"));
-        SET_FOREACH(words, word)
-                if (ip_parse_endpoint(word, &ip, &number) == 0 && follows_virtual_ip(p, unit, ip_format(&ip, address), number))
+        SET_FOREACH (words, word)
+                if (ip_parse_endpoint(word, &ip, &number) == 0 &&
+                    follows_virtual_ip(p, unit, ip_format(&ip, address), number))
                         json_object_set_new(ports, PATH_FORMAT("%u", number), json_integer(number));
         return ports;
 }
@@ -148,7 +156,7 @@ static void add_check(struct proposal *p, const char *owner, const json_t *ports
 {
         struct candidate best = {0};
 
-        SET_FOREACH(ports, port)
+        SET_FOREACH (ports, port)
                 if (best.merit < GETS_ANSWER)
                         try_port(p, (int)json_get_integer(ports, port), &best);
         if (best.merit == NO_CHECK || json_object_size(p->checks) == CHECKS_MAX)
@@ -159,9 +167,15 @@ static void add_check(struct proposal *p, const char *owner, const json_t *ports
                                  earlier ? PATH_FORMAT("  name = %s%zu", best.type, earlier + 1) : ""),
                      "%s; %s", owner, best.reason);
         if (best.merit == CONNECTS)
-                proposal_note(p->doubts, "The check of %s shows only that its port is open; see haven-checks(7) for better ones.", owner);
+                proposal_note(
+                        p->doubts,
+                        "The check of %s shows only that its port is open; see haven-checks(7) for better ones.",
+                        owner);
         else if (best.merit < GETS_ANSWER)
-                proposal_note(p->doubts, "The check of %s gets no page of the application. Give such a page with --check.", owner);
+                proposal_note(
+                        p->doubts,
+                        "The check of %s gets no page of the application. Give such a page with --check.",
+                        owner);
 }
 
 /* The request goes to the virtual IP, whatever the name in the URL resolves to. */
@@ -174,9 +188,11 @@ static bool add_given_check(struct proposal *p, const char *url)
 
         config_print_quoted(url, to);
         fclose(to);
-        if (try_check("http", PATH_FORMAT("url = %s address = %s", word, p->network.present), why).reason != REASON_OK)
+        if (try_check("http", PATH_FORMAT("url = %s address = %s", word, p->network.present), why).reason !=
+            REASON_OK)
                 return !cli_fail("--check: the page must work at %s now: %s", p->network.present, why);
-        proposal_add(p->checks, PATH_FORMAT("check http { url = %s  address = %s }", word, get_virtual_ip(p)), "passes now");
+        proposal_add(p->checks, PATH_FORMAT("check http { url = %s  address = %s }", word, get_virtual_ip(p)),
+                     "passes now");
         return true;
 }
 
@@ -186,8 +202,7 @@ bool proposal_find_checks(struct proposal *p)
 
         if (is_given && !add_given_check(p, p->args->value[OPTION_CHECK]))
                 return false;
-        SET_FOREACH(p->services, unit)
-        {
+        SET_FOREACH (p->services, unit) {
                 json_auto_t *ports = list_ports(p, unit);
                 char name[NAME_MAX + 1];
                 text_copy(name, sizeof(name), proposal_short_name(unit));
@@ -195,7 +210,9 @@ bool proposal_find_checks(struct proposal *p)
                         add_check(p, name, ports);
         }
         if (json_object_size(p->checks) == 0 && json_object_size(p->services) > 0)
-                proposal_note(p->doubts, "No check passes at %s, so haven notices only a service that exits or hangs; see haven-checks(7).",
-                              p->network.present);
+                proposal_note(
+                        p->doubts,
+                        "No check passes at %s, so haven notices only a service that exits or hangs; see haven-checks(7).",
+                        p->network.present);
         return true;
 }

@@ -52,11 +52,13 @@ static bool find_nodes(const struct arguments *a, const struct config *c, struct
 
         if (!cli_get_local_node_name(a, c, self))
                 return false;
-        *ret = (struct handover){a, c, config_find_node(c, self), config_find_node_by_hostname(c, a->positional[0])};
+        *ret = (struct handover){a, c, config_find_node(c, self),
+                                 config_find_node_by_hostname(c, a->positional[0])};
         return (c->node_count == 2 && c->group_count > 0 && ret->peer >= 0 && ret->peer != ret->self &&
                 c->node[ret->self].address_count > 0) ||
-               !cli_fail("%s does not describe a pair of %s and %s with a group; name its other node, or start again after 'haven teardown'",
-                         c->path, self, a->positional[0]);
+               !cli_fail(
+                       "%s does not describe a pair of %s and %s with a group; name its other node, or start again after 'haven teardown'",
+                       c->path, self, a->positional[0]);
 }
 
 /* --- The plan --- */
@@ -77,7 +79,8 @@ static void print_consequences(const struct handover *h)
 
         printf("\nTo change this configuration, save it with --print, edit it, and give the file with --config.\n"
                "haven prepares both servers while %s serves, and then takes the services over, which can restart them.\n"
-               "It installs its replication tools, and opens its ports. 'haven teardown' returns to one server.\n", self);
+               "It installs its replication tools, and opens its ports. 'haven teardown' returns to one server.\n",
+               self);
         if (!cli_is_local_address(&h->plan->node[h->self].address[0]))
                 printf("If your session on %s ends, log in at %s, and run 'haven setup %s' again.\n", self,
                        ip_format(&h->plan->node[h->self].address[0], own), peer);
@@ -93,20 +96,24 @@ static bool agree_on_plan(const struct arguments *a)
                 printf("\n%s", text);
         fflush(stdout);
         auto_config struct config *c =
-                text ? config_parse(text, is_given ? a->value[OPTION_CONFIG] : "the proposal", config_error_to_stderr, NULL) : NULL;
+                text ? config_parse(text, is_given ? a->value[OPTION_CONFIG] : "the proposal",
+                                    config_error_to_stderr, NULL)
+                     : NULL;
         if (!c || !find_nodes(a, c, &h) || !network_check_new_addresses(c, h.self))
                 return false;
         cli_check_databases(c, h.self);
         print_consequences(&h);
         if (!a->given[OPTION_YES] && !tool_confirm("Set up this pair?"))
-                return !cli_fail("nothing was changed%s", isatty(STDIN_FILENO) ? "" : "; add --yes to continue without a question");
+                return !cli_fail("nothing was changed%s",
+                                 isatty(STDIN_FILENO) ? "" : "; add --yes to continue without a question");
         return handover_save_plan(text);
 }
 
 /* New answers replace the plan for as long as havend has not used it. */
 static bool obtain_plan(const struct arguments *a)
 {
-        if (access(HANDOVER_PLAN, F_OK) == -1 || ((has_answers(a) || a->given[OPTION_CONFIG]) && !is_havend_running()))
+        if (access(HANDOVER_PLAN, F_OK) == -1 ||
+            ((has_answers(a) || a->given[OPTION_CONFIG]) && !is_havend_running()))
                 return agree_on_plan(a);
         printf("continuing the set-up of %s; to abandon it, run 'haven teardown'\n", HANDOVER_PLAN);
         return true;
@@ -151,13 +158,15 @@ static enum cli_status conclude(const struct handover *h, bool offers_drill)
         const char *group = find_main_group(h->plan);
         enum cli_status status = CLI_OK;
 
-        printf("\n%s and %s are a pair, with the configuration " CLI_DEFAULT_CONFIG "\n", h->plan->node[h->self].name,
-               h->plan->node[h->peer].name);
+        printf("\n%s and %s are a pair, with the configuration " CLI_DEFAULT_CONFIG "\n",
+               h->plan->node[h->self].name, h->plan->node[h->peer].name);
         (void)run_command(a, "health", NULL);
         if (!can_fail_over(a->socket))
-                status = cli_fail("the services cannot fail over yet; correct the problems that 'haven health' lists");
+                status = cli_fail(
+                        "the services cannot fail over yet; correct the problems that 'haven health' lists");
         else if (a->given[OPTION_DRILL] ||
-                 (offers_drill && !a->given[OPTION_YES] && tool_confirm("Test a failover now? It interrupts the clients twice.")))
+                 (offers_drill && !a->given[OPTION_YES] &&
+                  tool_confirm("Test a failover now? It interrupts the clients twice.")))
                 status = run_command(a, "drill", group);
         else
                 printf("to test a failover, run 'haven drill %s'\n", group);
@@ -171,7 +180,9 @@ static enum cli_status report_existing_pair(const struct arguments *a)
         struct handover h;
 
         if (!c)
-                return cli_fail(CLI_DEFAULT_CONFIG " already exists; move it away, and give it with --config if it describes the new pair");
+                return cli_fail(
+                        CLI_DEFAULT_CONFIG
+                        " already exists; move it away, and give it with --config if it describes the new pair");
         return find_nodes(a, c, &h) ? conclude(&h, false) : CLI_FAILED;
 }
 
@@ -193,7 +204,9 @@ static enum cli_status set_up(const struct arguments *a)
         if (handover_run(&h))
                 return conclude(&h, true);
         if (access(HANDOVER_PLAN, F_OK) == 0)
-                cli_fail("the set-up is incomplete; continue it with 'haven setup %s', or undo it with 'haven teardown'", a->positional[0]);
+                cli_fail(
+                        "the set-up is incomplete; continue it with 'haven setup %s', or undo it with 'haven teardown'",
+                        a->positional[0]);
         return CLI_FAILED;
 }
 
@@ -202,11 +215,14 @@ enum cli_status command_setup(const struct command *command, const struct argume
         if (a->count == 0 && !a->given[OPTION_PROPOSAL])
                 return command_usage_error(command, "expected the host name of the second server");
         if (a->given[OPTION_CONFIG] && (has_answers(a) || a->given[OPTION_PROPOSAL]))
-                return command_usage_error(command, "--config replaces the proposal, and cannot be combined with its options or with units");
+                return command_usage_error(
+                        command,
+                        "--config replaces the proposal, and cannot be combined with its options or with units");
         if (geteuid() != 0)
                 return cli_fail("only root can examine and set up this server; try again with sudo");
         if (!tool_has_systemd())
-                return cli_fail("this server does not run systemd; write haven.conf as manual-setup.md describes");
+                return cli_fail(
+                        "this server does not run systemd; write haven.conf as manual-setup.md describes");
         if (!a->given[OPTION_PROPOSAL])
                 return set_up(a);
         auto_free char *text = proposal_make(a);

@@ -18,12 +18,11 @@
 
 #define GIB ((uint64_t)1 << 30)
 /* Many programs have files in these directories. */
-#define SHARED_CONFIGURATION                                                                                 \
-        "/etc/@(*.d|alternatives|cron.*|default|pki|security|ssh|ssl|sysconfig|systemd)"
+#define SHARED_CONFIGURATION "/etc/@(*.d|alternatives|cron.*|default|pki|security|ssh|ssl|sysconfig|systemd)"
 
 const char *proposal_find_enclosing(const json_t *table, const char *path)
 {
-        SET_FOREACH(table, directory)
+        SET_FOREACH (table, directory)
                 if (path_is_within(path, directory))
                         return directory;
         return NULL;
@@ -31,7 +30,7 @@ const char *proposal_find_enclosing(const json_t *table, const char *path)
 
 static bool overlaps(const json_t *table, const char *path)
 {
-        SET_FOREACH(table, other)
+        SET_FOREACH (table, other)
                 if (path_is_within(path, other) || path_is_within(other, path))
                         return true;
         return false;
@@ -73,16 +72,19 @@ static void add_state(struct proposal *p, const char *unit)
 {
         const json_t *directories = json_object_get(proposal_get_inventory(p, unit), "directories");
 
-        SET_FOREACH(directories, path)
-        {
+        SET_FOREACH (directories, path) {
                 const json_t *directory = json_object_get(directories, path);
                 if (json_get_bool(directory, "is_file"))
-                        proposal_note(p->losses, "All of %s, because only directories can be replicated. Let %s keep that file in its own directory.",
-                                      path, proposal_short_name(unit));
+                        proposal_note(
+                                p->losses,
+                                "All of %s, because only directories can be replicated. Let %s keep that file in its own directory.",
+                                path, proposal_short_name(unit));
                 else if (json_has_string(directory, "content", "state"))
-                        add_outermost(p->state, path, PATH_FORMAT("%s keeps data there", proposal_short_name(unit)));
+                        add_outermost(p->state, path,
+                                      PATH_FORMAT("%s keeps data there", proposal_short_name(unit)));
                 else if (awaits_data(path, directory))
-                        add_outermost(p->state, path, PATH_FORMAT("%s can store data there", proposal_short_name(unit)));
+                        add_outermost(p->state, path,
+                                      PATH_FORMAT("%s can store data there", proposal_short_name(unit)));
         }
 }
 
@@ -92,11 +94,13 @@ static void add_public_directories(struct proposal *p, const char *unit)
         json_auto_t *paths = json_object();
         struct stat st;
 
-        SET_FOREACH(json_object_get(proposal_get_inventory(p, unit), "packages"), name)
+        SET_FOREACH (json_object_get(proposal_get_inventory(p, unit), "packages"), name)
                 packages_add_paths(name, paths);
-        SET_FOREACH(paths, path)
-                if (path_is_within(path, "/var/lib") && lstat(path, &st) == 0 && S_ISDIR(st.st_mode) && st.st_mode & S_IWOTH)
-                        add_outermost(p->state, path, PATH_FORMAT("%s can store data there", proposal_short_name(unit)));
+        SET_FOREACH (paths, path)
+                if (path_is_within(path, "/var/lib") && lstat(path, &st) == 0 && S_ISDIR(st.st_mode) &&
+                    st.st_mode & S_IWOTH)
+                        add_outermost(p->state, path,
+                                      PATH_FORMAT("%s can store data there", proposal_short_name(unit)));
 }
 
 static void add_configuration(struct proposal *p, const char *unit)
@@ -115,7 +119,8 @@ void proposal_add_unit_files(struct proposal *p, const char *unit)
 
         add_configuration(p, unit);
         if (path_is_within(json_get_string(json_object_get(p->units, unit), "FragmentPath"), "/etc"))
-                proposal_add(p->files, json_get_string(json_object_get(p->units, unit), "FragmentPath"), "a local unit");
+                proposal_add(p->files, json_get_string(json_object_get(p->units, unit), "FragmentPath"),
+                             "a local unit");
         json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "installed"), i, path)
                 add_outermost(p->installed, json_string_value(path),
                               PATH_FORMAT("%s uses it, and no package has it", proposal_short_name(unit)));
@@ -123,13 +128,12 @@ void proposal_add_unit_files(struct proposal *p, const char *unit)
 
 void proposal_find_data(struct proposal *p)
 {
-        SET_FOREACH(p->services, unit)
-        {
+        SET_FOREACH (p->services, unit) {
                 add_state(p, unit);
                 add_public_directories(p, unit);
                 proposal_add_unit_files(p, unit);
         }
-        SET_FOREACH(p->databases, unit)
+        SET_FOREACH (p->databases, unit)
                 add_configuration(p, unit);
 }
 
@@ -148,7 +152,7 @@ static bool has_room_for_volume(const json_t *paths)
         struct statvfs fs;
 
         measured_bytes = 0;
-        SET_FOREACH(paths, path)
+        SET_FOREACH (paths, path)
                 (void)nftw(path, add_size, 16, FTW_PHYS | FTW_MOUNT);
         return statvfs("/var/lib", &fs) == 0 &&
                (uint64_t)fs.f_bavail * fs.f_frsize > (2 * measured_bytes / GIB + 1) * GIB;
@@ -169,13 +173,15 @@ static const char *find_volume_obstacle(const struct proposal *p, const char *pa
 static void add_mirrored_state(struct proposal *p, const char *path, const char *reason, const char *obstacle)
 {
         proposal_add(p->mirrors, path, "%s", reason);
-        proposal_note(p->losses, "In a mirror, the last 5 s of writes, even synced ones. A volume would keep these, but %s.", obstacle);
+        proposal_note(
+                p->losses,
+                "In a mirror, the last 5 s of writes, even synced ones. A volume would keep these, but %s.",
+                obstacle);
 }
 
 static void place_state(struct proposal *p, const json_t *state)
 {
-        SET_FOREACH(state, path)
-        {
+        SET_FOREACH (state, path) {
                 const char *obstacle = find_volume_obstacle(p, path);
                 if (obstacle)
                         add_mirrored_state(p, path, json_get_string(state, path), obstacle);
@@ -183,7 +189,7 @@ static void place_state(struct proposal *p, const json_t *state)
                         json_object_set(p->volume, path, json_object_get(state, path));
         }
         if (json_object_size(p->volume) > 0 && !has_room_for_volume(p->volume)) {
-                SET_FOREACH(p->volume, path)
+                SET_FOREACH (p->volume, path)
                         add_mirrored_state(p, path, json_get_string(state, path),
                                            "needs twice the size of the data in /var/lib");
                 json_object_clear(p->volume);
@@ -191,7 +197,9 @@ static void place_state(struct proposal *p, const json_t *state)
         if (json_object_size(p->volume) > 0)
                 proposal_note(p->losses, "In the volume, no synced write, and the last 5 s of other writes.");
         if (json_object_size(state) > 0)
-                proposal_note(p->losses, "Data that a service keeps only in memory. After a drill, 'haven health' names a service that saves late.");
+                proposal_note(
+                        p->losses,
+                        "Data that a service keeps only in memory. After a drill, 'haven health' names a service that saves late.");
 }
 
 static bool is_suitable_for_same(const char *path)
@@ -221,7 +229,8 @@ static void place_installed(struct proposal *p, const char *path, json_t *code)
                 add_outermost(code, PATH_FORMAT("%.*s", (int)(strrchr(path, '/') - path), path),
                               PATH_FORMAT("has %s, which is too large for 'same'", basename(path)));
         else
-                proposal_note(p->doubts, "%s cannot be copied automatically. Copy it to %s yourself.", path, p->peer);
+                proposal_note(p->doubts, "%s cannot be copied automatically. Copy it to %s yourself.", path,
+                              p->peer);
 }
 
 /* --- Configuration --- */
@@ -255,7 +264,8 @@ static void place_file(struct proposal *p, const json_t *of_databases, const cha
         else if (is_suitable_for_same(path))
                 add_outermost(p->same, path, reason);
         else
-                proposal_note(p->doubts, "%s cannot be copied automatically. Copy it to %s yourself.", path, p->peer);
+                proposal_note(p->doubts, "%s cannot be copied automatically. Copy it to %s yourself.", path,
+                              p->peer);
 }
 
 /* Removes the paths that would overlap a database. */
@@ -270,7 +280,10 @@ static void exclude_databases(struct proposal *p, json_t *table, const json_t *o
                 if (!overlaps(of_databases, path))
                         continue;
                 if (!proposal_find_enclosing(of_databases, path))
-                        proposal_note(p->losses, "The other files in %s, which contains a database. List its other directories as mirrors.", path);
+                        proposal_note(
+                                p->losses,
+                                "The other files in %s, which contains a database. List its other directories as mirrors.",
+                                path);
                 json_object_del(table, path);
         }
 }
@@ -279,22 +292,24 @@ void proposal_place_data(struct proposal *p)
 {
         json_auto_t *of_databases = json_object(), *code = json_object();
 
-        SET_FOREACH(p->databases, unit)
-        {
+        SET_FOREACH (p->databases, unit) {
                 const json_t *database = json_object_get(p->databases, unit);
                 set_add(of_databases, json_get_string(database, "data"));
-                proposal_note(p->losses, "In the %s database, no acknowledged commit.", json_get_string(database, "type"));
+                proposal_note(p->losses, "In the %s database, no acknowledged commit.",
+                              json_get_string(database, "type"));
         }
         exclude_databases(p, p->state, of_databases);
         exclude_databases(p, p->installed, of_databases);
-        SET_FOREACH(p->installed, path)
+        SET_FOREACH (p->installed, path)
                 place_installed(p, path, code);
         place_state(p, p->state);
-        SET_FOREACH(code, path)
+        SET_FOREACH (code, path)
                 if (!overlaps(p->state, path))
                         proposal_add(p->mirrors, path, "%s", json_get_string(code, path));
-        SET_FOREACH(p->files, path)
+        SET_FOREACH (p->files, path)
                 place_file(p, of_databases, path);
         if (json_object_size(p->same) > 0)
-                proposal_note(p->losses, "Changes to the paths of 'same' that you have not distributed with 'haven copy'.");
+                proposal_note(
+                        p->losses,
+                        "Changes to the paths of 'same' that you have not distributed with 'haven copy'.");
 }

@@ -34,7 +34,8 @@ enum stage {
 static bool write_file(const char *path, const char *text)
 {
         directory_create_parents(path);
-        int error = file_replace(path, text, strlen(text), 0600 | (strcmp(path, CLI_DEFAULT_CONFIG) == 0 ? 0044 : 0));
+        int error = file_replace(path, text, strlen(text),
+                                 0600 | (strcmp(path, CLI_DEFAULT_CONFIG) == 0 ? 0044 : 0));
 
         return error == 0 || !cli_fail("cannot write %s: %s", path, strerror(-error));
 }
@@ -56,8 +57,10 @@ static char *format_stage(const struct handover *h, enum stage stage)
 {
         auto_free struct config *c = config_xcalloc(1, sizeof(*c));
         auto_free struct config_group *groups = config_xcalloc(h->plan->group_count, sizeof(*groups));
+        auto_free struct config_node *nodes = config_xcalloc(h->plan->node_count, sizeof(*nodes));
 
         *c = *h->plan;
+        c->node = memcpy(nodes, h->plan->node, c->node_count * sizeof(*nodes));
         c->group = memcpy(groups, h->plan->group, c->group_count * sizeof(*groups));
         c->alert_count = c->watch_count = 0;
         for (struct config_group *g = groups; stage == STAGE_PREPARED && g < groups + c->group_count; g++) {
@@ -70,7 +73,9 @@ static char *format_stage(const struct handover *h, enum stage stage)
         if (stage == STAGE_PREPARED)
                 c->node[h->peer].initial_state = NODE_INITIAL_STANDBY;
         auto_free char *text = config_reparsable_text(c);
-        return config_xasprintf("# 'haven setup' has not finished. Repeat it to continue, or run 'haven teardown'.\n%s", text);
+        return config_xasprintf(
+                "# 'haven setup' has not finished. Repeat it to continue, or run 'haven teardown'.\n%s",
+                text);
 }
 
 /* --- Preparing --- */
@@ -79,6 +84,7 @@ static bool prepare_server(const struct handover *h)
 {
         auto_free char *text = format_stage(h, STAGE_PREPARED);
 
+        printf("preparing %s\n", h->plan->node[h->self].name);
         return former_record(h->plan) && write_file(CLI_DEFAULT_CONFIG, text) &&
                join_install_resource_packages(h->plan) && network_add_own_address(h->plan, h->self) &&
                firewall_open_ports(h->plan);
@@ -86,7 +92,8 @@ static bool prepare_server(const struct handover *h)
 
 static bool invite(const struct handover *h, const char *node)
 {
-        return join_invite(h->args, &(struct join_offer){.node = node, .planned = h->plan, .starts_havend = true}) ==
+        return join_invite(h->args,
+                           &(struct join_offer){.node = node, .planned = h->plan, .starts_havend = true}) ==
                CLI_OK;
 }
 
@@ -119,16 +126,20 @@ static bool admit_peer(const struct handover *h)
                                                       h->plan->node[h->peer].name)) == CLI_OK;
 }
 
-static bool apply(const struct handover *h, const char *path)
+/* The differences from a provisional configuration would mean nothing to the user. */
+static bool apply(const char *path)
 {
-        return TOOL_RUN(PATH_FORMAT("/proc/%d/exe", getpid()), "--socket", h->args->socket, "apply", path);
+        char program[PATH_MAX];
+
+        return realpath("/proc/self/exe", program) &&
+               TOOL_RUN(program, "apply", path);
 }
 
 static bool copy_data(const struct handover *h)
 {
         auto_free char *text = format_stage(h, STAGE_COPYING);
 
-        if (!write_file(STAGE_FILE, text) || !apply(h, STAGE_FILE))
+        if (!write_file(STAGE_FILE, text) || !apply(STAGE_FILE))
                 return false;
         handover_wait_for_copies(h);
         return true;
@@ -149,8 +160,9 @@ bool handover_run(const struct handover *h)
         /* The user's session can end when the address changes hands. */
         signal(SIGHUP, SIG_IGN);
         signal(SIGPIPE, SIG_IGN);
-        if (!start_havend(h) || !run_once(h, "switched", handover_switch) || !run_once(h, "admitted", admit_peer) ||
-            !run_once(h, "copied", copy_data) || !apply(h, HANDOVER_PLAN))
+        if (!start_havend(h) || !run_once(h, "switched", handover_switch) ||
+            !run_once(h, "admitted", admit_peer) || !run_once(h, "copied", copy_data) ||
+            !apply(HANDOVER_PLAN))
                 return false;
         /* Without the plan, the markers have no meaning. */
         unlink(HANDOVER_PLAN);

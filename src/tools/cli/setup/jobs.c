@@ -22,17 +22,17 @@
 /* What identifies the application, as sets. */
 struct application {
         json_t *packages, *accounts;
-        json_t *places; /* its data, its code, and its files and directories in /etc */
+        json_t *places;      /* its data, its code, and its files and directories in /etc */
         json_t *of_packages; /* the paths of its own packages */
 };
 
 static void add_program(const struct proposal *p, const char *unit, struct application *app)
 {
-        const json_t *inventory = proposal_get_inventory(p, unit), *packages = json_object_get(inventory, "packages");
+        const json_t *inventory = proposal_get_inventory(p, unit),
+                     *packages = json_object_get(inventory, "packages");
 
         json_object_update(app->accounts, json_object_get(inventory, "accounts"));
-        SET_FOREACH(packages, name)
-        {
+        SET_FOREACH (packages, name) {
                 if (!json_get_bool(json_object_get(packages, name), "is_own"))
                         continue;
                 set_add(app->packages, name);
@@ -44,7 +44,7 @@ static void add_places(const struct proposal *p, struct application *app)
 {
         json_object_update(app->places, p->state);
         json_object_update(app->places, p->installed);
-        SET_FOREACH(p->files, path)
+        SET_FOREACH (p->files, path)
                 set_add(app->places, proposal_get_configuration_root(path));
 }
 
@@ -55,13 +55,12 @@ static const char *find_common_place(const struct application *app, const char *
         json_auto_t *files = json_pack("{s:b}", file, true), *owners = packages_find_own(files, false),
                     *paths = json_object();
 
-        SET_FOREACH(owners, name)
-        {
+        SET_FOREACH (owners, name) {
                 if (json_object_get(app->packages, name))
                         return "";
                 packages_add_paths(name, paths);
         }
-        SET_FOREACH(app->places, place)
+        SET_FOREACH (app->places, place)
                 if (json_object_get(paths, place))
                         return place;
         return NULL;
@@ -111,7 +110,8 @@ static char *read_jobs(const char *file)
         FILE *to = memory_stream_open(&jobs, &size);
 
         (void)file_read_all(file, CRON_SIZE_MAX, &text);
-        bool is_script = text && text_starts_with(text, "#!"), yields = text && strstr(text, "/run/systemd/system");
+        bool is_script = text && text_starts_with(text, "#!"),
+             yields = text && strstr(text, "/run/systemd/system");
         for (char *rest = yields ? NULL : text, *line; (line = strsep(&rest, "\n"));) {
                 line += strspn(line, " \t");
                 if (line[0] && line[0] != '#' && (is_script || strchr("0123456789*@", line[0])))
@@ -126,7 +126,8 @@ static bool mentions_application(const struct application *app, const char *jobs
         auto_free char *copy = config_xstrdup(jobs);
 
         for (char *rest = copy, *word; (word = strsep(&rest, SEPARATORS));)
-                if (json_object_get(app->accounts, word) || (word[0] == '/' && proposal_find_enclosing(app->places, word)))
+                if (json_object_get(app->accounts, word) ||
+                    (word[0] == '/' && proposal_find_enclosing(app->places, word)))
                         return true;
         return false;
 }
@@ -151,7 +152,10 @@ static void examine_cron_file(struct proposal *p, const struct application *app,
         if (!mentions_application(app, jobs) && !json_object_get(app->accounts, basename(file)) &&
             (is_local || !find_common_place(app, file))) {
                 if (is_local)
-                        proposal_note(p->doubts, "The cron jobs in %s seem to serve this machine, and will run only here.", file);
+                        proposal_note(
+                                p->doubts,
+                                "The cron jobs in %s seem to serve this machine, and will run only here.",
+                                file);
                 return;
         }
         proposal_add(p->files, file, "cron jobs");
@@ -167,14 +171,14 @@ void proposal_find_jobs(struct proposal *p)
         struct application app = {packages, accounts, places, of_packages};
         glob_t files;
 
-        SET_FOREACH(p->services, unit)
+        SET_FOREACH (p->services, unit)
                 add_program(p, unit, &app);
-        SET_FOREACH(p->databases, unit)
+        SET_FOREACH (p->databases, unit)
                 add_program(p, unit, &app);
         json_object_del(accounts, "root");
         json_object_del(accounts, "nobody");
         add_places(p, &app);
-        SET_FOREACH(p->units, name)
+        SET_FOREACH (p->units, name)
                 examine_timer(p, &app, name);
         if (glob(CRON_FILES, GLOB_BRACE, NULL, &files) != 0)
                 return;

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #define DROP_IN "/etc/systemd/system/havend.service.d/own-address.conf"
-#define NETWORK_FILES                                                                                        \
+#define NETWORK_FILES                                                                                                   \
         "/etc/{network/interfaces{,.d/*},netplan/*.yaml,systemd/network/*.network,NetworkManager/system-connections/*," \
         "sysconfig/network-scripts/ifcfg-*,dhcpcd.conf}"
 #define NEIGHBOR_WAIT_MS 500
@@ -46,14 +46,14 @@ json_t *network_list_addresses(const char *host)
 
         json_array_foreach(devices, d, device)
                 json_array_foreach(json_object_get(device, "addr_info"), i, entry)
-                {
-                        if (ip_parse(host, &wanted) != 0 || ip_parse(json_get_string(entry, "local"), &ip) != 0 ||
-                            !ip_same_network(&ip, &wanted, (uint8_t)json_get_integer(entry, "prefixlen")) ||
-                            json_get_bool(entry, "temporary"))
-                                continue;
-                        json_object_set(entry, "device", json_object_get(device, "ifname"));
-                        json_array_append(found, entry);
-                }
+        {
+                if (ip_parse(host, &wanted) != 0 || ip_parse(json_get_string(entry, "local"), &ip) != 0 ||
+                    !ip_same_network(&ip, &wanted, (uint8_t)json_get_integer(entry, "prefixlen")) ||
+                    json_get_bool(entry, "temporary"))
+                        continue;
+                json_object_set(entry, "device", json_object_get(device, "ifname"));
+                json_array_append(found, entry);
+        }
         return found;
 }
 
@@ -72,7 +72,9 @@ static bool is_unused(const struct ip *ip)
         poll(NULL, 0, NEIGHBOR_WAIT_MS);
         json_auto_t *neighbors = network_query(TOOL_ARGV("ip", "-json", "neighbour", "show", "to", text));
         const char *mac = json_get_string(json_array_get(neighbors, 0), "lladdr");
-        return !mac[0] || !cli_fail("the host with the MAC address %s already uses %s; choose another address", mac, text);
+        return !mac[0] ||
+               !cli_fail("the host with the MAC address %s already uses %s; choose another address", mac,
+                         text);
 }
 
 /* Returns the first virtual IP that the network itself delivers, or NULL. */
@@ -89,7 +91,8 @@ bool network_check_new_addresses(const struct config *c, int self)
 {
         const struct config_address_resource *virtual = find_virtual_ip(c);
 
-        return is_unused(&c->node[self].address[0]) && (!virtual || virtual->skip_probe || is_unused(&virtual->ip));
+        return is_unused(&c->node[self].address[0]) &&
+               (!virtual || virtual->skip_probe || is_unused(&virtual->ip));
 }
 
 /* Returns the set of the network's configuration files that have the address. */
@@ -125,7 +128,8 @@ static bool write_drop_in(const struct ip *virtual, const char *address, const c
                 file, ip_format(virtual, ip), file, address, device);
         directory_create_parents(DROP_IN);
         int error = file_replace(DROP_IN, text, strlen(text), 0644);
-        return error ? !cli_fail("cannot write " DROP_IN ": %s", strerror(-error)) : TOOL_RUN("systemctl", "daemon-reload");
+        return error ? !cli_fail("cannot write " DROP_IN ": %s", strerror(-error))
+                     : TOOL_RUN("systemctl", "daemon-reload");
 }
 
 bool network_add_own_address(const struct config *c, int self)
@@ -138,8 +142,10 @@ bool network_add_own_address(const struct config *c, int self)
 
         if (!device[0])
                 return cli_is_local_address(own) ||
-                       !cli_fail("%s is in no network of this server; correct the address of node %s", ip, c->node[self].name);
-        text_format(address, sizeof(address), "%s/%d", ip, (int)json_get_integer(json_array_get(local, 0), "prefixlen"));
+                       !cli_fail("%s is in no network of this server; correct the address of node %s", ip,
+                                 c->node[self].name);
+        text_format(address, sizeof(address), "%s/%d", ip,
+                    (int)json_get_integer(json_array_get(local, 0), "prefixlen"));
         if (virtual && json_object_size(files) == 0 && !write_drop_in(&virtual->ip, address, device))
                 return false;
         if (cli_is_local_address(own))
@@ -147,7 +153,8 @@ bool network_add_own_address(const struct config *c, int self)
         printf("adding the address %s to %s\n", address, device);
         text_copy(added.address, sizeof(added.address), address);
         text_copy(added.device, sizeof(added.device), device);
-        return TOOL_RUN("ip", "address", "add", address, "dev", device, own->family == AF_INET6 ? "nodad" : NULL);
+        return TOOL_RUN("ip", "address", "add", address, "dev", device,
+                        own->family == AF_INET6 ? "nodad" : NULL);
 }
 
 void network_remove_own_address(void)
@@ -167,8 +174,7 @@ void network_print_change(const struct config *c, int self)
         json_auto_t *files = find_files(&virtual->ip), *with_own = find_files(&n->address[0]);
         ip_format(&virtual->ip, old);
         ip_format(&n->address[0], own);
-        SET_FOREACH(files, file)
-        {
+        SET_FOREACH (files, file) {
                 printf("\n%s still assigns %s at each boot. Do not restart the network, but ", file, old);
                 if (json_object_size(with_own) > 0)
                         printf("remove that address from the file.\n");
@@ -176,5 +182,6 @@ void network_print_change(const struct config *c, int self)
                         printf("run on %s:\n\n    sed -i 's/\\b%s\\b/%s/' '%s'\n", n->name, old, own, file);
         }
         if (json_object_size(files) + json_object_size(with_own) == 0 && added.address[0])
-                printf("\nIn the network configuration of %s, replace %s with %s before the next boot.\n", n->name, old, own);
+                printf("\nIn the network configuration of %s, replace %s with %s before the next boot.\n",
+                       n->name, old, own);
 }

@@ -65,9 +65,11 @@ static bool choose_names(struct proposal *p)
 {
         if (!cli_get_local_node_name(p->args, NULL, p->self))
                 return false;
-        if (!text_is_valid_name(p->peer) || strlen(p->peer) >= NAME_SIZE || ip_parse(p->peer, &(struct ip){0}) == 0)
-                return !cli_fail("'%s' is not a node name; give the host name of the second server, and its address with --node-address",
-                                 p->peer);
+        if (!text_is_valid_name(p->peer) || strlen(p->peer) >= NAME_SIZE ||
+            ip_parse(p->peer, &(struct ip){0}) == 0)
+                return !cli_fail(
+                        "'%s' is not a node name; give the host name of the second server, and its address with --node-address",
+                        p->peer);
         if (config_hostname_matches(p->self, p->peer))
                 return !cli_fail("%s is this server; give the host name of the second server", p->peer);
         if (p->args->given[OPTION_NAME]) {
@@ -91,13 +93,16 @@ static bool find_alert(struct proposal *p)
         const char *recipient = proposal_ask(p, OPTION_MAIL, "Mail address for alerts, or nothing");
 
         if (!recipient) {
-                proposal_note(p->doubts, "Nobody is notified of a failure. Give --mail, or see haven-alerts(7).");
+                proposal_note(p->doubts,
+                              "Nobody is notified of a failure. Give --mail, or see haven-alerts(7).");
                 return true;
         }
         p->recipient = config_xstrdup(recipient);
-        const char *server = proposal_ask(p, OPTION_MAIL_SERVER, "Mail server that accepts mail from both nodes");
+        const char *server =
+                proposal_ask(p, OPTION_MAIL_SERVER, "Mail server that accepts mail from both nodes");
         if (!server && !p->args->given[OPTION_PROPOSAL])
-                return !cli_fail("alerts need a mail server that both nodes can use; name it with --mail-server");
+                return !cli_fail(
+                        "alerts need a mail server that both nodes can use; name it with --mail-server");
         p->mail_server = config_xasprintf("%s%s", server && strstr(server, "://") ? "" : "smtp://",
                                           server ? server : "MAIL-SERVER");
         return true;
@@ -120,9 +125,9 @@ static bool run_steps(struct proposal *p)
 char *proposal_make(const struct arguments *a)
 {
         struct proposal p = {.args = a, .peer = a->count ? a->positional[0] : "NODE"};
-        json_t **tables[] = {&p.units,  &p.services,  &p.databases, &p.projects, &p.timers,
-                             &p.state,  &p.installed, &p.files,     &p.volume,   &p.mirrors,
-                             &p.same,   &p.checks,    &p.losses,    &p.doubts,   &p.cron_jobs};
+        json_t **tables[] = {&p.units, &p.services,  &p.databases, &p.projects, &p.timers,
+                             &p.state, &p.installed, &p.files,     &p.volume,   &p.mirrors,
+                             &p.same,  &p.checks,    &p.losses,    &p.doubts,   &p.cron_jobs};
         char *text = NULL;
         size_t size;
 

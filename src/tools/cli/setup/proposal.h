@@ -49,18 +49,19 @@ char *proposal_make(const struct arguments *a);
 /* Adds a formatted sentence to a set. */
 void proposal_note(json_t *sentences, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Adds the key with a formatted reason, unless it already has one. */
-void proposal_add(json_t *table, const char *key, const char *format, ...) __attribute__((format(printf, 3, 4)));
+void proposal_add(json_t *table, const char *key, const char *format, ...)
+        __attribute__((format(printf, 3, 4)));
 /* Returns the value of an option, or else the answer to the question. Returns NULL if the answer is empty, or if --yes or
  * --print forbids questions. The result is valid until the next call. */
 const char *proposal_ask(const struct proposal *p, enum cli_option option, const char *question);
 
 /* The steps, in their order. */
-bool proposal_find_services(struct proposal *p); /* services.c */
-bool proposal_find_addresses(struct proposal *p); /* addresses.c */
-void proposal_find_data(struct proposal *p);      /* data.c */
-void proposal_find_jobs(struct proposal *p);      /* jobs.c */
-void proposal_place_data(struct proposal *p);     /* data.c */
-bool proposal_find_checks(struct proposal *p);    /* checks.c */
+bool proposal_find_services(struct proposal *p);         /* services.c */
+bool proposal_find_addresses(struct proposal *p);        /* addresses.c */
+void proposal_find_data(struct proposal *p);             /* data.c */
+void proposal_find_jobs(struct proposal *p);             /* jobs.c */
+void proposal_place_data(struct proposal *p);            /* data.c */
+bool proposal_find_checks(struct proposal *p);           /* checks.c */
 void proposal_write(const struct proposal *p, FILE *to); /* writer.c */
 
 /* services.c */

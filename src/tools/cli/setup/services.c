@@ -15,18 +15,18 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PROPERTIES                                                                                           \
+#define PROPERTIES                                                                                                           \
         "--property=Id,LoadState,ActiveState,SubState,Type,Transient,DefaultDependencies,FragmentPath,ControlGroup,MainPID," \
         "Before,After,Requires,Wants,BindsTo,ConsistsOf,PartOf,Triggers,TriggeredBy,Listen,ExecStart"
 
 /* Logins, time, logs, hardware, networks, updates, monitoring and container engines. Most other parts of the system are
  * recognized by their place in the boot. */
-#define MACHINE_UNITS                                                                                        \
+#define MACHINE_UNITS                                                                                                      \
         "@(systemd-*|user@*|*getty*|dbus*|ssh*|dropbear|sssd*|nscd|nslcd|cron*|anacron|atd|*ntp*|chrony*|*syslog*|auditd|" \
-        "logrotate|acpid|irqbalance|haveged|rng*|smart*|md@(adm|check|monitor)*|lvm*|multipath*|iscsi*|zfs-*|fstrim|" \
-        "e2scrub*|fwupd*|thermald|watchdog|uuidd|ifup@*|dhc@(lient|pcd)*|networkd-*|avahi*|rpc*|openvpn*|tailscaled|" \
-        "fail2ban|crowdsec*|apt-*|dpkg-*|dnf-*|unattended-upgrades|snapd*|man-db|?locate*|motd-news|exim4-base|sysstat*|" \
-        "cloud-*|*guest-agent|open-vm-tools|vgauth|hv-*|puppet|salt-minion|*[-_]exporter*|zabbix-agent*|munin-node|" \
+        "logrotate|acpid|irqbalance|haveged|rng*|smart*|md@(adm|check|monitor)*|lvm*|multipath*|iscsi*|zfs-*|fstrim|"      \
+        "e2scrub*|fwupd*|thermald|watchdog|uuidd|ifup@*|dhc@(lient|pcd)*|networkd-*|avahi*|rpc*|openvpn*|tailscaled|"      \
+        "fail2ban|crowdsec*|apt-*|dpkg-*|dnf-*|unattended-upgrades|snapd*|man-db|?locate*|motd-news|exim4-base|sysstat*|"  \
+        "cloud-*|*guest-agent|open-vm-tools|vgauth|hv-*|puppet|salt-minion|*[-_]exporter*|zabbix-agent*|munin-node|"       \
         "nagios-nrpe*|check[-_]mk*|snmpd|monit|telegraf|collectd|bacula-fd|docker|containerd|libvirt*|virt*d|haven*)"
 
 const json_t *proposal_get_inventory(const struct proposal *p, const char *unit)
@@ -50,7 +50,8 @@ static bool has_word(const json_t *unit, const char *property, const char *word)
 
 bool proposal_is_machine_unit(const json_t *unit)
 {
-        return fnmatch(MACHINE_UNITS ".@(service|socket|timer)", json_get_string(unit, "Id"), FNM_EXTMATCH) == 0 ||
+        return fnmatch(MACHINE_UNITS ".@(service|socket|timer)", json_get_string(unit, "Id"), FNM_EXTMATCH) ==
+                       0 ||
                has_word(unit, "DefaultDependencies", "no") || has_word(unit, "Type", "dbus") ||
                has_word(unit, "Transient", "yes") || has_word(unit, "Before", "network.target") ||
                has_word(unit, "Before", "network-pre.target");
@@ -68,8 +69,9 @@ static json_t *read_units(struct proposal *p, const json_t *names)
                 const char *name = strsep(&value, "="), *id = json_get_string(unit, "Id");
                 if (value) { /* A property such as Listen is repeated. */
                         const char *earlier = json_get_string(unit, name);
-                        json_object_set_new(unit, name,
-                                            json_sprintf("%s%s%s", earlier, earlier[0] ? " " : "", text_sanitize(value)));
+                        json_object_set_new(
+                                unit, name,
+                                json_sprintf("%s%s%s", earlier, earlier[0] ? " " : "", text_sanitize(value)));
                         continue;
                 }
                 if (has_word(unit, "LoadState", "loaded") && !json_object_get(p->units, id))
@@ -95,8 +97,9 @@ static const json_t *get_trigger(const struct proposal *p, const json_t *unit, c
         json_auto_t *triggers = json_object();
 
         set_add_words(triggers, json_get_string(unit, "TriggeredBy"));
-        SET_FOREACH(triggers, name)
-                if (text_ends_with(name, suffix) && has_word(json_object_get(p->units, name), "ActiveState", "active"))
+        SET_FOREACH (triggers, name)
+                if (text_ends_with(name, suffix) &&
+                    has_word(json_object_get(p->units, name), "ActiveState", "active"))
                         return json_object_get(p->units, name);
         return NULL;
 }
@@ -105,7 +108,8 @@ static const json_t *get_trigger(const struct proposal *p, const json_t *unit, c
 static bool is_in_service(const struct proposal *p, const json_t *unit)
 {
         return text_ends_with(json_get_string(unit, "Id"), ".service") && !get_trigger(p, unit, ".timer") &&
-               (has_processes(unit) || has_word(unit, "SubState", "auto-restart") || get_trigger(p, unit, ".socket"));
+               (has_processes(unit) || has_word(unit, "SubState", "auto-restart") ||
+                get_trigger(p, unit, ".socket"));
 }
 
 /* A unit such as postgresql.service exists only to start its parts. */
@@ -117,9 +121,11 @@ static bool add_named_unit(struct proposal *p, const char *name, json_t *named)
         set_add(names, name);
         const json_t *unit = read_units(p, names);
         if (!unit || !text_ends_with(json_get_string(unit, "Id"), ".service"))
-                return !cli_fail("systemd has no service '%s'; 'systemctl list-units --type=service' shows the names", name);
+                return !cli_fail(
+                        "systemd has no service '%s'; 'systemctl list-units --type=service' shows the names",
+                        name);
         set_add_words(parts, has_processes(unit) ? "" : json_get_string(unit, "ConsistsOf"));
-        SET_FOREACH(parts, part)
+        SET_FOREACH (parts, part)
                 if (is_in_service(p, json_object_get(p->units, part)))
                         set_add(named, part);
         if (json_object_size(named) > before)
@@ -143,13 +149,14 @@ static bool take_inventory(struct proposal *p, const json_t *names)
         size_t i;
 
         if (!result)
-                return !cli_fail("cannot take the inventory with haven-inspect; check that the package haven is installed");
-        json_array_foreach(json_object_get(result, "programs"), i, entry)
-                json_object_set(json_object_get(p->units, json_get_string(entry, "object") + strlen("service ")),
-                                "inventory", entry);
-        json_array_foreach(json_object_get(result, "findings"), i, entry)
-                if (json_has_string(entry, "code", "inspection-incomplete"))
-                        proposal_note(p->doubts, "The search was incomplete: %s.", json_get_string(entry, "cause"));
+                return !cli_fail(
+                        "cannot take the inventory with haven-inspect; check that the package haven is installed");
+        json_array_foreach(json_object_get(result, "programs"), i, entry) json_object_set(
+                json_object_get(p->units, json_get_string(entry, "object") + strlen("service ")), "inventory",
+                entry);
+        json_array_foreach(json_object_get(result, "findings"), i,
+                           entry) if (json_has_string(entry, "code", "inspection-incomplete"))
+                proposal_note(p->doubts, "The search was incomplete: %s.", json_get_string(entry, "cause"));
         return true;
 }
 
@@ -165,7 +172,8 @@ static int find_port(const struct proposal *p, const char *unit, const char *por
         json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "listeners"), i, listener)
         {
                 int port = (int)json_get_integer(listener, "port");
-                if (ip_parse(json_get_string(listener, "address"), &ip) == 0 && !(is_public && ip_is_loopback(&ip)) &&
+                if (ip_parse(json_get_string(listener, "address"), &ip) == 0 &&
+                    !(is_public && ip_is_loopback(&ip)) &&
                     (!ports || text_has_word(ports, PATH_FORMAT("%d", port))))
                         return port;
         }
@@ -176,7 +184,7 @@ static bool has_state(const struct proposal *p, const char *unit)
 {
         const json_t *directories = json_object_get(proposal_get_inventory(p, unit), "directories");
 
-        SET_FOREACH(directories, path)
+        SET_FOREACH (directories, path)
                 if (json_has_string(json_object_get(directories, path), "content", "state"))
                         return true;
         return false;
@@ -191,8 +199,7 @@ static bool is_relay(const struct proposal *p, const char *unit, const json_t *c
                 return true;
         if (!find_port(p, unit, "25", true))
                 return false;
-        SET_FOREACH(candidates, other)
-        {
+        SET_FOREACH (candidates, other) {
                 if (find_port(p, other, "110 143 465 587 993 995", true))
                         return false;
                 has_other_server |= strcmp(other, unit) != 0 && find_port(p, other, NULL, true);
@@ -205,7 +212,8 @@ static bool connects_to(const struct proposal *p, const char *client, const char
         return json_object_get(json_object_get(proposal_get_inventory(p, client), "units"), server);
 }
 
-static bool is_dependency(const struct proposal *p, const json_t *unit, const char *property, const char *other)
+static bool is_dependency(const struct proposal *p, const json_t *unit, const char *property,
+                          const char *other)
 {
         const char *whole = json_get_string(json_object_get(p->units, other), "PartOf");
 
@@ -239,13 +247,13 @@ static void choose_by_evidence(const struct proposal *p, const char *name, json_
 }
 
 /* Adds the servers of the chosen units and, with `adds_clients`, their clients. Returns whether it has added any. */
-static bool choose_related(const struct proposal *p, const json_t *candidates, bool adds_clients, json_t *chosen)
+static bool choose_related(const struct proposal *p, const json_t *candidates, bool adds_clients,
+                           json_t *chosen)
 {
         size_t before = json_object_size(chosen);
 
-        SET_FOREACH(candidates, unit)
-                SET_FOREACH(chosen, other)
-                {
+        SET_FOREACH (candidates, unit)
+                SET_FOREACH (chosen, other) {
                         if (needs(p, other, unit))
                                 proposal_add(chosen, unit, "%s uses it", proposal_short_name(other));
                         else if (adds_clients && needs(p, unit, other))
@@ -260,26 +268,28 @@ static json_t *choose_units(struct proposal *p, const json_t *running, const jso
         json_t *chosen = json_object();
         bool is_automatic = json_object_size(named) == 0;
 
-        SET_FOREACH(named, unit)
+        SET_FOREACH (named, unit)
                 proposal_add(chosen, unit, "you have named it");
-        SET_FOREACH(running, unit)
+        SET_FOREACH (running, unit)
                 if (!is_relay(p, unit, running))
                         set_add(candidates, unit);
-        SET_FOREACH(candidates, unit)
+        SET_FOREACH (candidates, unit)
                 if (is_automatic && find_port(p, unit, NULL, true))
                         choose_by_evidence(p, unit, chosen);
         while (choose_related(p, candidates, false, chosen))
                 continue;
-        SET_FOREACH(candidates, unit)
+        SET_FOREACH (candidates, unit)
                 if (is_automatic)
                         choose_by_evidence(p, unit, chosen);
         while (choose_related(p, candidates, is_automatic, chosen))
                 continue;
-        SET_FOREACH(running, unit)
+        SET_FOREACH (running, unit)
                 if (!json_object_get(chosen, unit) &&
                     (json_object_get(candidates, unit) || find_port(p, unit, NULL, true)))
-                        proposal_note(p->doubts, "%s was left out. If the application needs it, name all units as arguments.",
-                                      proposal_short_name(unit));
+                        proposal_note(
+                                p->doubts,
+                                "%s was left out. If the application needs it, name all units as arguments.",
+                                proposal_short_name(unit));
         return chosen;
 }
 
@@ -292,13 +302,15 @@ static bool add_database(struct proposal *p, const char *unit)
         char program[PATH_MAX] = "", data[PATH_MAX];
 
         (void)!readlink(PATH_FORMAT("/proc/%s/exe", pid), program, sizeof(program) - 1);
-        const char *name = strsep(&(char *){basename(program)}, " "); /* After an upgrade, "(deleted)" follows. */
+        const char *name =
+                strsep(&(char *){basename(program)}, " "); /* After an upgrade, "(deleted)" follows. */
         const char *type = strcmp(name, "postgres") == 0   ? "postgresql"
                            : strcmp(name, "mariadbd") == 0 ? "mariadb"
                            : strcmp(name, "mysqld") == 0   ? "mysql"
                                                            : NULL;
         return type && realpath(PATH_FORMAT("/proc/%s/cwd", pid), data) &&
-               json_object_set_new(p->databases, unit, json_pack("{s:s, s:s}", "type", type, "data", data)) == 0;
+               json_object_set_new(p->databases, unit, json_pack("{s:s, s:s}", "type", type, "data", data)) ==
+                       0;
 }
 
 /* Returns the number of the remaining units that should start before this one. Without a dependency, a server for the
@@ -307,7 +319,7 @@ static int count_obstacles(const struct proposal *p, const char *unit, const jso
 {
         int count = find_port(p, unit, NULL, true) ? 1 : 0;
 
-        SET_FOREACH(remaining, other)
+        SET_FOREACH (remaining, other)
                 if (strcmp(other, unit) != 0)
                         count += is_dependency(p, json_object_get(p->units, unit), "After", other) ? 1000
                                  : needs(p, unit, other)                                           ? 2
@@ -319,8 +331,9 @@ static void add_in_order(struct proposal *p, json_t *remaining)
 {
         while (json_object_size(remaining) > 0) {
                 const char *next = NULL;
-                SET_FOREACH(remaining, unit)
-                        if (!next || count_obstacles(p, unit, remaining) < count_obstacles(p, next, remaining))
+                SET_FOREACH (remaining, unit)
+                        if (!next ||
+                            count_obstacles(p, unit, remaining) < count_obstacles(p, next, remaining))
                                 next = unit;
                 if (!add_database(p, next)) {
                         const json_t *socket = get_trigger(p, json_object_get(p->units, next), ".socket");
@@ -335,15 +348,15 @@ static void add_in_order(struct proposal *p, json_t *remaining)
 
 bool proposal_find_services(struct proposal *p)
 {
-        json_auto_t *all = json_object(), *named = json_object(), *running = json_object(), *examined = json_object();
+        json_auto_t *all = json_object(), *named = json_object(), *running = json_object(),
+                    *examined = json_object();
 
         set_add_words(all, "*.service *.socket *.timer");
         (void)read_units(p, all);
         for (int i = 1; i < p->args->count; i++)
                 if (!add_named_unit(p, p->args->positional[i], named))
                         return false;
-        SET_FOREACH(p->units, name)
-        {
+        SET_FOREACH (p->units, name) {
                 const json_t *unit = json_object_get(p->units, name);
                 if (proposal_is_machine_unit(unit))
                         continue;
@@ -358,7 +371,10 @@ bool proposal_find_services(struct proposal *p)
                 return false;
         json_auto_t *chosen = choose_units(p, running, named);
         add_in_order(p, chosen);
-        return json_object_size(p->services) + json_object_size(p->databases) + json_object_size(p->projects) > 0 ||
-               !cli_fail("no application is running on this server; start it, or name its units, as in 'haven setup %s nginx'",
-                         p->peer);
+        return json_object_size(p->services) + json_object_size(p->databases) +
+                               json_object_size(p->projects) >
+                       0 ||
+               !cli_fail(
+                       "no application is running on this server; start it, or name its units, as in 'haven setup %s nginx'",
+                       p->peer);
 }

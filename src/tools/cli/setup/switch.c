@@ -26,7 +26,8 @@ static bool stop_services(const struct config_group *g)
 {
         for (size_t i = g->resource_count; i-- > 0;) {
                 const struct config_resource *r = &g->resource[i];
-                if (r->kind == RESOURCE_SERVICE && !r->optional && !TOOL_RUN("systemctl", "stop", "--", r->service.unit))
+                if (r->kind == RESOURCE_SERVICE && !r->optional &&
+                    !TOOL_RUN("systemctl", "stop", "--", r->service.unit))
                         return false;
         }
         return true;
@@ -50,8 +51,8 @@ static bool start_groups(const struct handover *h)
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)
                 good = !has_database(c) || !is_in_maintenance(v, g) || stop_services(g);
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)
-                good = cli_command(h->args->socket, json_pack("{s:s, s:b, s:s}", "command", "maintenance", "on", false,
-                                                              "group", g->name)) == CLI_OK;
+                good = cli_command(h->args->socket, json_pack("{s:s, s:b, s:s}", "command", "maintenance",
+                                                              "on", false, "group", g->name)) == CLI_OK;
         return good;
 }
 
@@ -61,11 +62,14 @@ static void go_back(const struct handover *h)
 
         printf("returning %s to its former state\n", self);
         if (teardown_run(h->args->socket) != CLI_OK) {
-                cli_fail("the handover has failed, and so has the return; correct the cause, and run 'haven teardown'");
+                cli_fail(
+                        "the handover has failed, and so has the return; correct the cause, and run 'haven teardown'");
                 return;
         }
         network_remove_own_address();
-        cli_fail("the handover has failed, and %s serves without haven again; correct the cause above, and repeat 'haven setup'", self);
+        cli_fail(
+                "the handover has failed, and %s serves without haven again; correct the cause above, and repeat 'haven setup'",
+                self);
 }
 
 static int switch_or_go_back(const void *handover)

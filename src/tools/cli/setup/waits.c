@@ -62,14 +62,17 @@ static enum goal_state evaluate_cluster(struct goal *goal, const struct view *v)
         const struct view_node *peer = view_find_node(v, name);
 
         if (!peer || strcmp(peer->state, "offline") == 0)
-                return REPORT(goal, GOAL_PENDING, "%s sends no heartbeats; check its address, havend there, and UDP port %u", name,
-                              h->plan->port);
+                return REPORT(goal, GOAL_PENDING,
+                              "%s sends no heartbeats; check its address, havend there, and UDP port %u",
+                              name, h->plan->port);
         if (!v->quorum_held || (h->plan->arbiter.type == ARBITER_WITNESS && v->arbiter_age_us < 0))
                 return REPORT(goal, GOAL_PENDING, "the arbiter has not voted: %s", v->arbiter_text);
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
-                for (const struct view_replica *r = g->replica; g->maintenance[0] && r < g->replica + g->replica_count; r++)
+                for (const struct view_replica *r = g->replica;
+                     g->maintenance[0] && r < g->replica + g->replica_count; r++)
                         if (strcmp(r->node, v->self) == 0 && strcmp(r->role, "failed") == 0)
-                                return REPORT(goal, GOAL_NEEDS_OPERATOR, "haven cannot run the data of %s: %s", g->name, r->text);
+                                return REPORT(goal, GOAL_NEEDS_OPERATOR,
+                                              "haven cannot run the data of %s: %s", g->name, r->text);
         return GOAL_REACHED;
 }
 
@@ -136,7 +139,8 @@ static bool is_copying(const struct problem *p)
 
 static bool prevents_copying(const struct problem *p)
 {
-        return p->confirmed && !is_copying(p) && fnmatch("@(data|mirror|node|volume)-*", p->code, FNM_EXTMATCH) == 0 &&
+        return p->confirmed && !is_copying(p) &&
+               fnmatch("@(data|mirror|node|volume)-*", p->code, FNM_EXTMATCH) == 0 &&
                (p->severity > SEVERITY_WARNING || problem_is(p, &problem_volume_failing));
 }
 
@@ -152,10 +156,13 @@ static enum goal_state evaluate_copies(struct goal *goal, const struct view *v)
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
                 for (const struct view_replica *r = g->replica; r < g->replica + g->replica_count; r++)
                         if (!r->counts && !r->asynchronous && !r->never_promoted)
-                                return REPORT(goal, GOAL_PENDING, "the copy of %s on %s is not synchronous yet", g->name, r->node);
+                                return REPORT(goal, GOAL_PENDING,
+                                              "the copy of %s on %s is not synchronous yet", g->name,
+                                              r->node);
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
                 if (g->forecast.answer != SURVIVES_YES)
-                        return REPORT(goal, GOAL_NEEDS_OPERATOR, "%s cannot fail over yet: %s", g->name, g->forecast.text);
+                        return REPORT(goal, GOAL_NEEDS_OPERATOR, "%s cannot fail over yet: %s", g->name,
+                                      g->forecast.text);
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
                 if (!p->confirmed || p->severity > SEVERITY_WARNING)
                         return REPORT(goal, GOAL_NEEDS_OPERATOR, "%s", p->cause);
@@ -166,6 +173,7 @@ void handover_wait_for_copies(const struct handover *h)
 {
         struct goal goal = {.evaluate = evaluate_copies, .settle = span_s(3), .patience = COPY_PATIENCE};
 
-        printf("copying the data to %s, while %s serves\n", h->plan->node[h->peer].name, h->plan->node[h->self].name);
+        printf("copying the data to %s, while %s serves\n", h->plan->node[h->peer].name,
+               h->plan->node[h->self].name);
         (void)wait_with_progress(h, &goal, SPAN_FOREVER);
 }

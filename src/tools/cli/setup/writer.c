@@ -26,7 +26,8 @@ static const char *quote(char word[static PATH_MAX], const char *text)
         return word;
 }
 
-__attribute__((format(printf, 3, 4))) static void write_line(FILE *to, const char *reason, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void write_line(FILE *to, const char *reason, const char *format,
+                                                             ...)
 {
         va_list args;
 
@@ -53,17 +54,20 @@ static void write_cluster(const struct proposal *p, FILE *to)
         fprintf(to, "cluster %s { }\n\n", p->name);
         write_line(to, keeps_address(p) ? "this server, with an address that does not move" : "this server",
                    "node %s { address = {%s} }", p->self, or_placeholder(n->own, "OWN-ADDRESS"));
-        write_line(to, "the second server", "node %s { address = {%s} }", p->peer, or_placeholder(n->peer, "NODE-ADDRESS"));
+        write_line(to, "the second server", "node %s { address = {%s} }", p->peer,
+                   or_placeholder(n->peer, "NODE-ADDRESS"));
         if (p->has_witness)
-                write_line(to, "the third vote, which prevents split brain", "arbiter witness { address = {%s} }",
+                write_line(to, "the third vote, which prevents split brain",
+                           "arbiter witness { address = {%s} }",
                            or_placeholder(n->witness, "WITNESS-ADDRESS"));
         else
-                write_line(to, "a node that reaches the gateway may serve", "arbiter ping { target = {%s} }", n->gateway);
+                write_line(to, "a node that reaches the gateway may serve", "arbiter ping { target = {%s} }",
+                           n->gateway);
 }
 
 static void write_paths(const json_t *paths, const char *indent, FILE *to)
 {
-        SET_FOREACH(paths, path)
+        SET_FOREACH (paths, path)
                 write_line(to, json_get_string(paths, path), "%s%s,", indent, QUOTED(path));
 }
 
@@ -78,19 +82,20 @@ static void write_database(const struct proposal *p, const char *unit, FILE *to)
 {
         const json_t *database = json_object_get(p->databases, unit);
 
-        write_line(to, PATH_FORMAT("%s, with a synchronous replica", proposal_short_name(unit)), "    %s main { data = %s }",
-                   json_get_string(database, "type"), QUOTED(json_get_string(database, "data")));
+        write_line(to, PATH_FORMAT("%s, with a synchronous replica", proposal_short_name(unit)),
+                   "    %s main { data = %s }", json_get_string(database, "type"),
+                   QUOTED(json_get_string(database, "data")));
 }
 
 /* A group has one database or volume. Each further database gets a group, whose name is added to `names`. */
 static void write_database_groups(const struct proposal *p, const char *main_unit, json_t *names, FILE *to)
 {
-        SET_FOREACH(p->databases, unit)
-        {
+        SET_FOREACH (p->databases, unit) {
                 if (unit == main_unit)
                         continue;
                 size_t earlier = json_object_size(names);
-                const char *name = PATH_FORMAT("%s-db%s", p->name, earlier ? PATH_FORMAT("%zu", earlier + 1) : "");
+                const char *name =
+                        PATH_FORMAT("%s-db%s", p->name, earlier ? PATH_FORMAT("%zu", earlier + 1) : "");
                 set_add(names, name);
                 begin_group(p, name, to);
                 write_line(to, "runs on the node of the application", "    with     = {%s}", p->name);
@@ -114,32 +119,35 @@ static void write_address(const struct proposal *p, FILE *to)
 static void write_resources(const struct proposal *p, FILE *to)
 {
         if (json_object_size(p->volume) > 0) {
-                write_line(to, "replicates synchronously, without a spare disk", "    volume %s { paths = {", p->name);
+                write_line(to, "replicates synchronously, without a spare disk", "    volume %s { paths = {",
+                           p->name);
                 write_paths(p->volume, "        ", to);
                 fputs("    } }\n", to);
         }
         write_address(p, to);
-        SET_FOREACH(p->mirrors, path)
+        SET_FOREACH (p->mirrors, path)
                 write_line(to, json_get_string(p->mirrors, path), "    mirror %s { }", QUOTED(path));
-        SET_FOREACH(p->services, unit)
-                write_line(to, json_get_string(p->services, unit), "    service %s { }", QUOTED(proposal_short_name(unit)));
-        SET_FOREACH(p->timers, unit)
-                write_line(to, json_get_string(p->timers, unit), "    service %s { optional = yes }", QUOTED(unit));
-        SET_FOREACH(p->checks, section)
+        SET_FOREACH (p->services, unit)
+                write_line(to, json_get_string(p->services, unit), "    service %s { }",
+                           QUOTED(proposal_short_name(unit)));
+        SET_FOREACH (p->timers, unit)
+                write_line(to, json_get_string(p->timers, unit), "    service %s { optional = yes }",
+                           QUOTED(unit));
+        SET_FOREACH (p->checks, section)
                 write_line(to, json_get_string(p->checks, section), "    %s", section);
 }
 
 static void write_groups(const struct proposal *p, FILE *to)
 {
-        const char *database = json_object_size(p->volume) > 0 ? NULL : json_object_iter_key(json_object_iter(p->databases));
+        const char *database =
+                json_object_size(p->volume) > 0 ? NULL : json_object_iter_key(json_object_iter(p->databases));
         json_auto_t *earlier = json_object();
 
         write_database_groups(p, database, earlier, to);
         begin_group(p, p->name, to);
         if (json_object_size(earlier) > 0) {
                 const char *separator = "    after    = {";
-                SET_FOREACH(earlier, name)
-                {
+                SET_FOREACH (earlier, name) {
                         fprintf(to, "%s%s", separator, name);
                         separator = ", ";
                 }
@@ -161,7 +169,7 @@ static void write_remarks(const char *heading, const json_t *sentences, FILE *to
 {
         if (json_object_size(sentences) > 0)
                 fprintf(to, "\n# %s\n", heading);
-        SET_FOREACH(sentences, sentence)
+        SET_FOREACH (sentences, sentence)
                 fprintf(to, "# - %s\n", sentence);
 }
 
@@ -171,11 +179,14 @@ void proposal_write(const struct proposal *p, FILE *to)
         write_groups(p, to);
         if (p->recipient) {
                 fputc('\n', to);
-                write_line(to, "reports failures and recoveries", "alert mail { to = {%s}  server = %s }", QUOTED(p->recipient),
-                           QUOTED(p->mail_server));
+                write_line(to, "reports failures and recoveries", "alert mail { to = {%s}  server = %s }",
+                           QUOTED(p->recipient), QUOTED(p->mail_server));
         }
         write_remarks("A power cut can lose:", p->losses, to);
-        write_remarks(PATH_FORMAT("These cron jobs would run on both nodes. Put 'haven run %s --' before each command:", p->name),
-                      p->cron_jobs, to);
+        write_remarks(
+                PATH_FORMAT(
+                        "These cron jobs would run on both nodes. Put 'haven run %s --' before each command:",
+                        p->name),
+                p->cron_jobs, to);
         write_remarks("Please verify:", p->doubts, to);
 }
