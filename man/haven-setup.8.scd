@@ -79,6 +79,8 @@ such a service. If you name units, only those and the services that they use bel
 The services of the machine are left out: those for logins, time, logs, hardware, networks, updates and monitoring, and container engines.
 So are a local resolver, and a mail server that only relays beside another application. You can name any of them.
 
+Each Compose project with running containers is included; see *haven-compose*(5). An argument can also name a project.
+
 A timer is included if no package has it, or if its package has a directory of the application. Cron files are listed in *same* if they
 name an account or a path of the application, or come from its packages. haven does not edit them; see *haven-run*(8).
 
@@ -88,7 +90,7 @@ name an account or a path of the application, or come from its packages. haven d
 :[ *Replication*
 |  PostgreSQL, MariaDB, MySQL
 :  A database section. A second database, or one beside a volume, gets its own group.
-|  Directories that a service writes
+|  Directories that a service or container writes
 :  A volume. A mirror without a witness, DRBD or enough space, and for a mount point.
 |  Code and documents that no package has
 :  A mirror, or *same* for a file. Code that contains data is replicated with the data.

@@ -5,6 +5,7 @@ import json
 import os
 import sys
 
+import compose_project
 import shop
 import visitors
 from lab import now, wait_for
@@ -19,6 +20,7 @@ class Installation:
     """web1 runs the application at 192.168.0.111, and a client writes to it. web2 (.2) and the witness (.9) have only haven."""
 
     name = None  # in writer.py
+    available = AVAILABLE
     packages = ()
     units = ()  # in the order of their start
     kinds = ("row", "file")
@@ -28,8 +30,8 @@ class Installation:
         self.debian, self.lab = debian, debian.lab
         self.client = self.lab.add_client(networks=self.lab.networks)
         self.witness = debian.add("witness", 9, available=AVAILABLE, haven=["haven-witness"])
-        self.web1 = debian.add("web1", 111, available=AVAILABLE, kind=kind)
-        self.web2 = debian.add("web2", 2, available=AVAILABLE, kind=kind)
+        self.web1 = debian.add("web1", 111, available=self.available, kind=kind)
+        self.web2 = debian.add("web2", 2, available=self.available, kind=kind)
         self.web1.sh("NEEDRESTART_SUSPEND=1 apt-get install -y -q --no-install-recommends " + " ".join(self.packages), timeout=900)
         self.install()
         self.web1.sh("sync -f /")
@@ -47,6 +49,9 @@ class Installation:
     def copy(machine, directory):
         """Works for every kind of machine."""
         machine.sh("base64 -d | tar -x -C /root", input=run("sh", "-ec", 'tar -c -C "$0" "$1" | base64', HERE, directory))
+
+    def restart(self):
+        self.web1.sh("systemctl stop %s; systemctl start %s" % (" ".join(reversed(self.units)), " ".join(self.units)))
 
     def writes(self, since=0):
         return [write for write in map(json.loads, self.writer.output().split("\n")[:-1]) if write["at"] >= since]
@@ -119,3 +124,27 @@ class Redis(Installation):
 
     def stored(self, machine):
         return machine.sh("redis-cli keys 'write*'").stdout.split()
+
+
+class Compose(Installation):
+    """The project of compose_project.py. Its database needs a volume, and so nodes with their own kernel."""
+
+    name = "compose"
+    available = compose_project.PACKAGES
+    packages = ["iptables"]
+
+    def install(self):
+        """On these machines, Docker needs the legacy iptables, and must not use public name servers."""
+        for machine in (self.web1, self.web2):
+            machine.write("/etc/docker/daemon.json", '{"dns": ["127.0.0.1"]}\n')
+            machine.sh("echo nameserver 127.0.0.1 >/etc/resolv.conf; apt-get install -y -q iptables\n"
+                       "for name in iptables ip6tables; do update-alternatives --set $name /usr/sbin/$name-legacy; done")
+        self.web1.sh("NEEDRESTART_SUSPEND=1 apt-get install -y -q " + " ".join(self.available), timeout=900)
+        compose_project.install(self.web1)
+
+    def restart(self):
+        self.web1.sh("%s stop; %s up -d" % (compose_project.COMPOSE, compose_project.COMPOSE), timeout=900)
+
+    def stored(self, machine):
+        pages = ["http://%s/%s" % (visitors.ADDRESS, page) for page in ("rows", "uploads")]
+        return ["write" + number for number in self.client.run("curl", "-s", "--noproxy", "*", *pages).stdout.split()]

@@ -4,7 +4,7 @@ import re
 import pytest
 
 import pairing
-from installations import PATIENCE, Notes, Redis, WordPress
+from installations import PATIENCE, Compose, Notes, Redis, WordPress
 from lab import now, wait_for
 from lab.post import Post
 from virtual import UserModeMachine
@@ -24,7 +24,7 @@ def begin(site, command=pairing.COMMAND, typed=None):
 
 def restart_time(site):
     start = now()
-    site.web1.sh("systemctl stop %s; systemctl start %s" % (" ".join(reversed(site.units)), " ".join(site.units)))
+    site.restart()
     return site.outage(start)
 
 
@@ -53,7 +53,8 @@ def check_way_back(site, before, lost=()):
 
 @pytest.mark.parametrize("application, kind", [
     pytest.param(WordPress, None, id="wordpress"), pytest.param(Notes, None, id="postgresql"), pytest.param(Redis, None, id="redis"),
-    pytest.param(Notes, UserModeMachine, id="postgresql-with-a-volume"), pytest.param(Redis, UserModeMachine, id="redis-with-a-volume")])
+    pytest.param(Notes, UserModeMachine, id="postgresql-with-a-volume"), pytest.param(Redis, UserModeMachine, id="redis-with-a-volume"),
+    pytest.param(Compose, UserModeMachine, id="compose")])
 def test_three_commands_make_a_pair(debian, application, kind):
     site = application(debian, kind)
     post = Post(site.lab, site.lab.add_machine("post", 25, site.lab.networks))

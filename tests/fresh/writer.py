@@ -17,14 +17,22 @@ def write_to_wordpress(kind, name):
     (visit.post if kind == "row" else visit.upload)()
 
 
-def write_to_notes(kind, name):
-    connection = http.client.HTTPConnection(visitors.ADDRESS, 8080)
+def request(port, method, path):
+    connection = http.client.HTTPConnection(visitors.ADDRESS, port)
     try:
-        connection.request("POST", "/%s/%s" % (kind, name))
+        connection.request(method, path)
         if connection.getresponse().status != 200:
             raise visitors.Refused()
     finally:
         connection.close()
+
+
+def write_to_notes(kind, name):
+    request(8080, "POST", "/%s/%s" % (kind, name))
+
+
+def write_to_compose(kind, name):
+    request(80, "GET", "/%s?%s" % ("add" if kind == "row" else "upload", name.removeprefix("write")))
 
 
 def write_to_redis(kind, name):
@@ -35,7 +43,7 @@ def write_to_redis(kind, name):
 
 
 def main():
-    write = {"wordpress": write_to_wordpress, "notes": write_to_notes, "redis": write_to_redis}[sys.argv[1]]
+    write = {"wordpress": write_to_wordpress, "notes": write_to_notes, "redis": write_to_redis, "compose": write_to_compose}[sys.argv[1]]
     socket.setdefaulttimeout(TIMEOUT)
     for number, kind in enumerate(itertools.cycle(sys.argv[2:])):
         time.sleep(PAUSE)

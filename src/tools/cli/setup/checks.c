@@ -127,8 +127,8 @@ static bool follows_virtual_ip(struct proposal *p, const char *unit, const char 
         return false;
 }
 
-/* Returns the set of the TCP ports of a service, or of a socket unit. */
-static json_t *list_ports(struct proposal *p, const char *unit)
+/* Returns the set of the TCP ports in an inventory, or of a socket unit. */
+static json_t *list_ports(struct proposal *p, const char *unit, const json_t *inventory)
 {
         json_auto_t *words = json_object();
         json_t *ports = json_object(), *listener;
@@ -137,7 +137,7 @@ static json_t *list_ports(struct proposal *p, const char *unit)
         struct ip ip;
         size_t i;
 
-        json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "listeners"), i, listener)
+        json_array_foreach(json_object_get(inventory, "listeners"), i, listener)
         {
                 int port = (int)json_get_integer(listener, "port");
                 if (follows_virtual_ip(p, unit, json_get_string(listener, "address"), port) &&
@@ -203,9 +203,14 @@ bool proposal_find_checks(struct proposal *p)
         if (is_given && !add_given_check(p, p->args->value[OPTION_CHECK]))
                 return false;
         SET_FOREACH (p->services, unit) {
-                json_auto_t *ports = list_ports(p, unit);
+                json_auto_t *ports = list_ports(p, unit, proposal_get_inventory(p, unit));
                 char name[NAME_MAX + 1];
                 text_copy(name, sizeof(name), proposal_short_name(unit));
+                if (!is_given)
+                        add_check(p, name, ports);
+        }
+        SET_FOREACH (p->projects, name) {
+                json_auto_t *ports = list_ports(p, name, json_object_get(p->projects, name));
                 if (!is_given)
                         add_check(p, name, ports);
         }

@@ -14,6 +14,7 @@
 
 #include <fnmatch.h>
 #include <ftw.h>
+#include <glob.h>
 #include <sys/statvfs.h>
 
 #define GIB ((uint64_t)1 << 30)
@@ -170,9 +171,24 @@ static const char *find_volume_obstacle(const struct proposal *p, const char *pa
         return NULL;
 }
 
+/* A mirror skips the files of these servers, because it could not keep them consistent. */
+static bool contains_database(const char *path)
+{
+        glob_t found;
+
+        if (glob(PATH_FORMAT("%s/{,*/,*/*/}{PG_VERSION,ibdata1}", path), GLOB_BRACE, NULL, &found) != 0)
+                return false;
+        globfree(&found);
+        return true;
+}
+
 static void add_mirrored_state(struct proposal *p, const char *path, const char *reason, const char *obstacle)
 {
         proposal_add(p->mirrors, path, "%s", reason);
+        if (contains_database(path))
+                proposal_note(p->obstacles,
+                              "%s has a database, which only a volume can replicate; a volume %s", path,
+                              obstacle);
         proposal_note(
                 p->losses,
                 "In a mirror, the last 5 s of writes, even synced ones. A volume would keep these, but %s.",

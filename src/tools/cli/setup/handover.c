@@ -126,20 +126,31 @@ static bool admit_peer(const struct handover *h)
                                                       h->plan->node[h->peer].name)) == CLI_OK;
 }
 
-/* The differences from a provisional configuration would mean nothing to the user. */
-static bool apply(const char *path)
+/* The output of a successful command, such as the differences from a provisional configuration, is not shown. */
+static bool run_haven(const char *command, const char *argument)
 {
         char program[PATH_MAX];
 
-        return realpath("/proc/self/exe", program) &&
-               TOOL_RUN(program, "apply", path);
+        return realpath("/proc/self/exe", program) && TOOL_RUN(program, command, argument);
+}
+
+static bool has_project(const struct config *c)
+{
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                        if (r->kind == RESOURCE_COMPOSE)
+                                return true;
+        return false;
 }
 
 static bool copy_data(const struct handover *h)
 {
         auto_free char *text = format_stage(h, STAGE_COPYING);
 
-        if (!write_file(STAGE_FILE, text) || !apply(STAGE_FILE))
+        printf("copying the data to %s, while %s serves\n", h->plan->node[h->peer].name,
+               h->plan->node[h->self].name);
+        if (!write_file(STAGE_FILE, text) || !run_haven("apply", STAGE_FILE) ||
+            (has_project(h->plan) && !run_haven("copy", "--yes")))
                 return false;
         handover_wait_for_copies(h);
         return true;
@@ -162,7 +173,7 @@ bool handover_run(const struct handover *h)
         signal(SIGPIPE, SIG_IGN);
         if (!start_havend(h) || !run_once(h, "switched", handover_switch) ||
             !run_once(h, "admitted", admit_peer) || !run_once(h, "copied", copy_data) ||
-            !apply(HANDOVER_PLAN))
+            !run_haven("apply", HANDOVER_PLAN))
                 return false;
         /* Without the plan, the markers have no meaning. */
         unlink(HANDOVER_PLAN);

@@ -110,7 +110,7 @@ static bool find_alert(struct proposal *p)
 
 static bool run_steps(struct proposal *p)
 {
-        if (!choose_names(p) || !proposal_find_services(p))
+        if (!choose_names(p) || !proposal_find_projects(p) || !proposal_find_services(p))
                 return false;
         p->has_witness = p->args->given[OPTION_WITNESS] || p->args->given[OPTION_WITNESS_ADDRESS] ||
                          json_object_size(p->databases) + json_object_size(p->projects) > 0;
@@ -119,15 +119,17 @@ static bool run_steps(struct proposal *p)
         proposal_find_data(p);
         proposal_find_jobs(p);
         proposal_place_data(p);
-        return proposal_find_checks(p) && find_alert(p);
+        SET_FOREACH (p->obstacles, obstacle)
+                cli_fail("%s", obstacle);
+        return json_object_size(p->obstacles) == 0 && proposal_find_checks(p) && find_alert(p);
 }
 
 char *proposal_make(const struct arguments *a)
 {
         struct proposal p = {.args = a, .peer = a->count ? a->positional[0] : "NODE"};
-        json_t **tables[] = {&p.units, &p.services,  &p.databases, &p.projects, &p.timers,
-                             &p.state, &p.installed, &p.files,     &p.volume,   &p.mirrors,
-                             &p.same,  &p.checks,    &p.losses,    &p.doubts,   &p.cron_jobs};
+        json_t **tables[] = {&p.units,     &p.services, &p.databases, &p.projects, &p.timers, &p.state,
+                             &p.installed, &p.files,    &p.volume,    &p.mirrors,  &p.same,   &p.checks,
+                             &p.losses,    &p.doubts,   &p.cron_jobs, &p.obstacles};
         char *text = NULL;
         size_t size;
 

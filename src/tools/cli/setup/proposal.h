@@ -30,7 +30,7 @@ struct proposal {
         json_t *units;
         json_t *services;  /* {UNIT: reason} in the order of their start, without the databases */
         json_t *databases; /* {UNIT: {type, data}} */
-        json_t *projects;  /* {NAME: {files, data}} of Compose */
+        json_t *projects;  /* {NAME: {files, data, listeners}} of Compose */
         json_t *timers;    /* {UNIT: reason} */
         /* {PATH: reason} */
         json_t *state;     /* directories that the application writes */
@@ -42,6 +42,7 @@ struct proposal {
         char *recipient, *mail_server;
         /* Sets of sentences for the user. */
         json_t *losses, *doubts, *cron_jobs;
+        json_t *obstacles; /* why the application cannot be protected */
 };
 
 /* proposal.c. Returns the text of the configuration, which ends with the remarks as comments, or NULL. */
@@ -56,6 +57,7 @@ void proposal_add(json_t *table, const char *key, const char *format, ...)
 const char *proposal_ask(const struct proposal *p, enum cli_option option, const char *question);
 
 /* The steps, in their order. */
+bool proposal_find_projects(struct proposal *p);         /* projects.c */
 bool proposal_find_services(struct proposal *p);         /* services.c */
 bool proposal_find_addresses(struct proposal *p);        /* addresses.c */
 void proposal_find_data(struct proposal *p);             /* data.c */

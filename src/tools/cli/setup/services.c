@@ -112,6 +112,12 @@ static bool is_in_service(const struct proposal *p, const json_t *unit)
                 get_trigger(p, unit, ".socket"));
 }
 
+static bool runs_project(const struct proposal *p, const json_t *unit)
+{
+        return json_object_size(p->projects) > 0 && has_word(unit, "ActiveState", "active") &&
+               fnmatch("*docker[- ]compose*", json_get_string(unit, "ExecStart"), 0) == 0;
+}
+
 /* A unit such as postgresql.service exists only to start its parts. */
 static bool add_named_unit(struct proposal *p, const char *name, json_t *named)
 {
@@ -266,7 +272,7 @@ static json_t *choose_units(struct proposal *p, const json_t *running, const jso
 {
         json_auto_t *candidates = json_object();
         json_t *chosen = json_object();
-        bool is_automatic = json_object_size(named) == 0;
+        bool is_automatic = p->args->count <= 1;
 
         SET_FOREACH (named, unit)
                 proposal_add(chosen, unit, "you have named it");
@@ -354,13 +360,19 @@ bool proposal_find_services(struct proposal *p)
         set_add_words(all, "*.service *.socket *.timer");
         (void)read_units(p, all);
         for (int i = 1; i < p->args->count; i++)
-                if (!add_named_unit(p, p->args->positional[i], named))
+                if (!json_object_get(p->projects, p->args->positional[i]) &&
+                    !add_named_unit(p, p->args->positional[i], named))
                         return false;
         SET_FOREACH (p->units, name) {
                 const json_t *unit = json_object_get(p->units, name);
                 if (proposal_is_machine_unit(unit))
                         continue;
-                if (is_in_service(p, unit))
+                if (runs_project(p, unit))
+                        proposal_note(
+                                p->doubts,
+                                "%s seems to start containers without haven. Run 'systemctl disable %s' first.",
+                                name, name);
+                else if (is_in_service(p, unit))
                         set_add(running, name);
                 else if (get_trigger(p, unit, ".timer"))
                         set_add(examined, name);

@@ -173,7 +173,5 @@ void handover_wait_for_copies(const struct handover *h)
 {
         struct goal goal = {.evaluate = evaluate_copies, .settle = span_s(3), .patience = COPY_PATIENCE};
 
-        printf("copying the data to %s, while %s serves\n", h->plan->node[h->peer].name,
-               h->plan->node[h->self].name);
         (void)wait_with_progress(h, &goal, SPAN_FOREVER);
 }

@@ -116,9 +116,37 @@ static void write_address(const struct proposal *p, FILE *to)
                            or_placeholder(n->virtual, "ADDRESS"), n->prefix);
 }
 
+/* Without `paths`, a volume follows the changes of the compose files. */
+static bool has_volume_of_projects(const struct proposal *p)
+{
+        json_auto_t *data = json_object();
+
+        SET_FOREACH (p->projects, name)
+                json_object_update(data, json_object_get(json_object_get(p->projects, name), "data"));
+        SET_FOREACH (p->volume, path)
+                if (!json_object_get(data, path))
+                        return false;
+        return json_object_size(data) > 0 && json_object_size(data) == json_object_size(p->volume);
+}
+
+static void write_project(const struct proposal *p, const char *name, FILE *to)
+{
+        char list[PATH_MAX] = "";
+        json_t *file;
+        size_t i, n = 0;
+
+        json_array_foreach(json_object_get(json_object_get(p->projects, name), "files"), i, file) n +=
+                text_format(list + n, sizeof(list) - n, "%s%s", i ? ", " : "",
+                            QUOTED(json_string_value(file)));
+        write_line(to, "has running containers", "    compose %s { file = {%s} }", name, list);
+}
+
 static void write_resources(const struct proposal *p, FILE *to)
 {
-        if (json_object_size(p->volume) > 0) {
+        if (has_volume_of_projects(p)) {
+                write_line(to, "all that the containers write, replicated synchronously", "    volume %s { }",
+                           p->name);
+        } else if (json_object_size(p->volume) > 0) {
                 write_line(to, "replicates synchronously, without a spare disk", "    volume %s { paths = {",
                            p->name);
                 write_paths(p->volume, "        ", to);
@@ -127,6 +155,8 @@ static void write_resources(const struct proposal *p, FILE *to)
         write_address(p, to);
         SET_FOREACH (p->mirrors, path)
                 write_line(to, json_get_string(p->mirrors, path), "    mirror %s { }", QUOTED(path));
+        SET_FOREACH (p->projects, name)
+                write_project(p, name, to);
         SET_FOREACH (p->services, unit)
                 write_line(to, json_get_string(p->services, unit), "    service %s { }",
                            QUOTED(proposal_short_name(unit)));
