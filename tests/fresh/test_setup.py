@@ -14,8 +14,8 @@ UNSYNCED_LOSS = 5
 # What the command prints at the beginning of each step.
 STEPS = ["preparing web1", "web2 can join", "the witness can join", "handing the services over",
          "the services run under haven", "copying the data"]
-STATE = """systemctl list-unit-files --no-legend --state=enabled; systemctl list-units --no-legend --plain --type=service,timer,socket --state=active |
-        cut -d' ' -f1 | grep -v '^user'; ls /etc/systemd/system/*.d 2>/dev/null || true"""
+STATE = """systemctl list-unit-files --no-legend --state=enabled; find /etc/systemd/system -path '*.d/*'
+systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 | grep -v ^user"""
 
 
 def begin(site, command=pairing.COMMAND, typed=None):
@@ -40,7 +40,8 @@ def check_power_cut(site, proposal):
     lost = site.lost(site.web2)
     print("the power cut: an outage of %.1f s, and %d lost writes" % (site.outage(cut), len(lost)))
     may_lose_files = "In a mirror" in proposal or (site.kinds != Redis.kinds and "In the volume" in proposal)
-    assert [write for write in lost if not (may_lose_files and write["kind"] == "file" and 0 <= cut - write["at"] + 1 <= UNSYNCED_LOSS + 1)] == []
+    excused = [write for write in lost if may_lose_files and write["kind"] == "file" and write["at"] >= cut - UNSYNCED_LOSS]
+    assert lost == excused and all(write["at"] < cut + 1 for write in lost)
     return lost
 
 

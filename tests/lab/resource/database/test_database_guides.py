@@ -9,7 +9,6 @@ import database_tutorial as tutorial
 import manual_page as page
 from databases_haven import missing
 from lab import wait_for
-from lab.tools import PG_VERSION
 
 play = tutorial.play
 
