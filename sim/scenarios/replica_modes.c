@@ -327,9 +327,31 @@ static void test_primary_fails_during_handover(struct scenario_context *s)
         scenario_run_for_fraction_of(s, span_ms(150));
         world_power_off(s->w, ALPHA);
         scenario_run_for(s, span_s(3));
-        world_power_on(s->w, ALPHA);
-        scenario_run_for(s, span_s(5));
         scenario_expect_writes(s, span_s(1));
+}
+
+static void expect_uninterrupted_handover(struct scenario_context *s)
+{
+        for (int i = 0; i < 2000 && scenario_sync_set(s) != 5; i++) {
+                scenario_run_for(s, span_ms(1));
+                scenario_expect(s, scenario_sync_set(s) != 1, "the primary has no synchronous replica");
+        }
+        scenario_expect_sync_set(s, 5);
+        scenario_expect_writes(s, span_ms(500));
+}
+
+static void test_set_never_lacks_a_replica(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
+        expect_uninterrupted_handover(s);
+}
+
+static void test_role_leaves_node_that_shuts_down(struct scenario_context *s)
+{
+        make_beta_synchronous(s);
+        world_shut_down_node(s->w, BETA);
+        expect_uninterrupted_handover(s);
 }
 
 static void test_primary_shuts_down_during_handover(struct scenario_context *s)
@@ -428,8 +450,12 @@ const struct scenario scenarios_replica_modes[] = {
         {"handover-fails",
          "K13: the role returns, and the move is canceled, if the successor does not replicate",
          THREE_NODE_CONFIG(.one_sync_replica = true), test_handover_fails},
-        {"handover-primary-fails", "K13: no write is lost if the primary fails during a handover",
+        {"handover-primary-fails", "K13: a replica takes over if the primary fails during a handover",
          THREE_NODE_CONFIG(.one_sync_replica = true), test_primary_fails_during_handover},
+        {"handover-continuous", "K13: the successor replaces the synchronous replica in one step",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_set_never_lacks_a_replica},
+        {"handover-replica-shuts-down", "K13: a synchronous replica that shuts down is replaced in one step",
+         THREE_NODE_CONFIG(.one_sync_replica = true), test_role_leaves_node_that_shuts_down},
         {"handover-shutdown", "K13: a primary that shuts down serves until the third node can take over",
          THREE_NODE_CONFIG(.one_sync_replica = true), test_primary_shuts_down_during_handover},
         {"handover-shutdown-fails", "K13: a shutdown ends although the successor does not replicate",

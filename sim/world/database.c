@@ -111,6 +111,9 @@ static void simulate_writes(struct world *w, struct sim_database *db)
         uint32_t kept = db->data.position.offset + world_random(w, 4);
 
         db->data.position.offset = kept;
+        /* An engine that can wait for only one replica acknowledges nothing while it has to wait for two. */
+        if (w->config.one_sync_replica && __builtin_popcountll(db->awaited) > 1)
+                return;
         for (uint64_t left = db->awaited; left; left &= left - 1) {
                 uint32_t theirs = confirmed_position(db, (uint8_t)__builtin_ctzll(left));
                 kept = theirs < kept ? theirs : kept;

@@ -351,8 +351,13 @@ bool handover_assume_candidates_in_sync(const struct cluster *c, struct placemen
 uint64_t handover_asynchronous_target(const struct cluster *c, uint8_t g);
 /* Updates `handover` in struct group_replication for all groups. */
 void handover_update_as_owner(struct cluster *c);
-/* Returns the synchronous replica that must make room for the successor, as a node mask; 0 if none must. */
-uint64_t handover_choose_replica_to_remove(struct cluster *c, uint8_t g);
+/* Returns the successor, as a node mask, while it is joining in order to replace a synchronous replica. Call this
+ * only while no request to change the set is pending. */
+uint64_t handover_choose_replacement(struct cluster *c, uint8_t g);
+/* Returns whether a handover may be the reason why the synchronous replicas do not respond. */
+bool handover_excuses_replicas(const struct cluster *c, uint8_t g);
+/* Returns whether commits may still be waiting for a successor. A demotion would make them fail. */
+bool handover_delays_switchover(const struct cluster *c, uint8_t g);
 /* Keeps each group on its owner whose move waits for a handover, and cancels a move whose handover failed. */
 void handover_adjust_placement(struct cluster *c, const struct placement_query *q,
                                struct placement placement[static CLUSTER_GROUPS_MAX]);

@@ -121,8 +121,8 @@ struct group_ownership {
         char degraded_reason[2 * CLUSTER_TEXT_SIZE]; /* why this node is degraded or cannot run the group */
         /* If `degraded` is set: the cause is that files of the group are missing on this node. */
         bool files_missing;
-        uint8_t partial; /* this and the next two are from the last CLUSTER_EV_ELIGIBILITY */
-        bool links_down, out_of_service;
+        uint8_t partial; /* this and the next three are from the last CLUSTER_EV_ELIGIBILITY */
+        bool links_down, out_of_service, serves_until_moved;
         bool awaits_programs, still_serves; /* as last reported by CLUSTER_EV_STOP_DELAYED */
         enum verification verification;
         bool pinned;
@@ -172,8 +172,9 @@ struct group_replication {
                 uint64_t candidates; /* replicas that are able to be synchronous */
                 uint64_t successor;  /* the one candidate that placement needs, if any */
                 uint64_t failed;     /* former successors that are no candidates until `retry_at` */
-                instant needed_since, retry_at, next_removal;
-                bool due; /* a synchronous replica must now make room for the successor */
+                instant needed_since, retry_at;
+                instant paused_at; /* when commits may last have been waiting for a handover */
+                bool due;          /* the successor must now replace a synchronous replica */
         } handover;
 };
 

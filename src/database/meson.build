@@ -61,8 +61,8 @@ if mariadb.found()
   maria = declare_dependency(link_with: maria_lib, dependencies: maria_dependencies)
   plugins += {'haven-data-mariadb': {
     'sources': files('mariadb/accounts.c', 'mariadb/clone/clone.c', 'mariadb/config/command_line.c', 'mariadb/mariadb.c',
-                     'mariadb/post_start.c', 'mariadb/queries.c', 'mariadb/recovery.c', 'mariadb/replication/fetch.c',
-                     'mariadb/replication/history.c', 'mariadb/replication/local_gtids.c',
+                     'mariadb/post_start.c', 'mariadb/queries.c', 'mariadb/recovery.c', 'mariadb/replication/acknowledge.c',
+                     'mariadb/replication/fetch.c', 'mariadb/replication/history.c', 'mariadb/replication/local_gtids.c',
                      'mariadb/replication/peer_queries.c', 'mariadb/replication/primary.c',
                      'mariadb/replication/relay_log.c', 'mariadb/replication/replica.c', 'mariadb/replication/strict_mode.c',
                      'mariadb/table_scan.c', 'mariadb/upgrade.c'),

@@ -135,7 +135,7 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                 .verification = t->verification,
                 .pinned = t->pinned,
                 .awaits_programs = t->awaits_programs,
-                .still_serves = t->still_serves,
+                .still_serves = t->still_serves || (t->serves_until_moved && t->state == OWNERSHIP_STARTED),
                 .kept = t->kept,
                 .repair = t->state == OWNERSHIP_FAILED ? t->repair : 0,
                 .migration = phase,
@@ -455,7 +455,8 @@ static void update_held_group(struct cluster *c, uint8_t g, const struct assignm
         else if (claim.is_source && version_equal(c->committed.version, c->state.document.version) &&
                  (ownership->state == OWNERSHIP_FAILED ||
                   (is_new_owner_ready(c, a, g) && !ownership_awaits_dependents(c, g) &&
-                   !migration_keeps_source_running(c, g) && !must_finish_promotion(c, g, a))))
+                   !migration_keeps_source_running(c, g) && !must_finish_promotion(c, g, a) &&
+ !handover_delays_switchover(c, g))))
                 hand_over_group(c, g, a);
         else if (migration_target_may_finish_start(c, g))
                 try_start_group(c, g, a);

@@ -6,11 +6,11 @@
  * them is needed. The set itself changes by rules K1 and K2, so this file has no part in safety. */
 #include "cluster/cluster_internal.h"
 
-/* How long the synchronous replica must have been unable to take over, unless it is in standby. A handover
- * leaves the primary without a synchronous replica for a moment, so a brief fault must not cause one. */
+/* How long the synchronous replica must have been unable to take over, unless it is in standby or shuts down.
+ * Commits wait during a handover, so a brief fault must not cause one. */
 #define UNFIT_REPLICA_DELAY span_s(5)
-/* The time that a successor may be unresponsive while it reconnects, in addition to the failure timeout. */
-#define SUCCESSOR_RECONNECT_TIME span_s(2)
+/* The time that a replica may be unresponsive while it reconnects, in addition to the failure timeout. */
+#define RECONNECT_TIME span_s(2)
 /* Bounds the rate of handovers, whatever the eligibility of the nodes does. */
 #define HANDOVER_INTERVAL_MIN span_s(2)
 /* Time limit for a handover, in addition to two failure timeouts. A successor that exceeds it is no candidate
@@ -111,9 +111,8 @@ static uint64_t find_candidates(const struct cluster *c, uint8_t g)
                 uint8_t node = group->node[i];
                 bool reconnects =
                         k->handover.successor & node_bit(node) &&
-                        instant_before(c->now,
-                                       instant_add(k->responded_at[node],
-                                                   span_add(c->timing.dead, SUCCESSOR_RECONNECT_TIME)));
+                        instant_before(c->now, instant_add(k->responded_at[node],
+                                                           span_add(c->timing.dead, RECONNECT_TIME)));
                 if (!is_self(c, node) && peer_is_online(c, node) &&
                     (k->report.responsive & node_bit(node) || reconnects))
                         found |= node_bit(node);
@@ -160,7 +159,7 @@ static void choose_successor(struct cluster *c, uint8_t g, const struct placemen
 {
         struct group_replication *k = &c->replication[g];
         uint8_t self = c->settings->self;
-        bool moves = move_awaits_handover(q, &now->actual[g], &now->ideal[g], self), in_standby = true;
+        bool moves = move_awaits_handover(q, &now->actual[g], &now->ideal[g], self), is_withdrawn = true;
         bool is_preferred =
                 now->actual[g].to == self && would_fail_back(q, &failover->actual[g], &failover->ideal[g]);
         uint64_t successor = 0;
@@ -175,9 +174,18 @@ static void choose_successor(struct cluster *c, uint8_t g, const struct placemen
                 k->handover.needed_since = c->now;
         k->handover.successor = successor;
         for (uint64_t left = k->request.requested & ~node_bit(self); left; left &= left - 1)
-                in_standby &= q->eligibility[g][__builtin_ctzll(left)] == ELIGIBILITY_STANDBY;
-        k->handover.due = moves || is_preferred || in_standby ||
+                is_withdrawn &= q->eligibility[g][__builtin_ctzll(left)] == ELIGIBILITY_STANDBY ||
+                                q->eligibility[g][__builtin_ctzll(left)] == ELIGIBILITY_LEAVING;
+        k->handover.due = moves || is_preferred || is_withdrawn ||
                           instant_reached(c->now, instant_add(k->handover.needed_since, UNFIT_REPLICA_DELAY));
+}
+
+static bool do_commits_wait(const struct cluster *c, uint8_t g)
+{
+        const struct group_replication *k = &c->replication[g];
+        int limit = c->settings->group[g].sync_replicas_max;
+
+        return limit && __builtin_popcountll(k->report.awaited & (k->request.wait | k->joining)) > limit;
 }
 
 void handover_update_as_owner(struct cluster *c)
@@ -189,6 +197,8 @@ void handover_update_as_owner(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 struct sync_handover *h = &c->replication[g].handover;
                 end_overdue_handover(c, g);
+                if (do_commits_wait(c, g))
+                        h->paused_at = c->now;
                 uint64_t candidates = find_candidates(c, g);
                 c->changed |= candidates != h->candidates;
                 h->candidates = candidates;
@@ -207,17 +217,44 @@ void handover_update_as_owner(struct cluster *c)
                 choose_successor(c, (uint8_t)__builtin_ctzll(groups), &q, &now, &failover);
 }
 
-uint64_t handover_choose_replica_to_remove(struct cluster *c, uint8_t g)
+static uint64_t synchronous_replicas(const struct cluster *c, uint8_t g)
+{
+        return c->replication[g].request.requested & ~node_bit(c->settings->self);
+}
+
+uint64_t handover_choose_replacement(struct cluster *c, uint8_t g)
 {
         struct group_replication *k = &c->replication[g];
-        uint64_t replicas = k->request.requested & ~node_bit(c->settings->self);
+        uint64_t replicas = synchronous_replicas(c, g);
+        uint64_t successor = k->handover.successor & k->report.responsive & ~replicas;
         int limit = c->settings->group[g].sync_replicas_max;
 
-        if (!limit || !(k->handover.successor & k->report.responsive & ~replicas) || !k->handover.due ||
-            instant_before(c->now, k->handover.next_removal) || __builtin_popcountll(replicas) < limit)
+        if (!limit || !successor || __builtin_popcountll(replicas) < limit)
                 return 0;
-        k->handover.next_removal = instant_add(c->now, HANDOVER_INTERVAL_MIN);
-        return replicas & -replicas;
+        if (k->joining & successor)
+                return successor;
+        if (!k->handover.due || replicas & ~k->report.responsive ||
+            instant_before(c->now, instant_add(k->handover.paused_at, HANDOVER_INTERVAL_MIN)))
+                return 0;
+        k->handover.paused_at = c->now;
+        return successor;
+}
+
+bool handover_excuses_replicas(const struct cluster *c, uint8_t g)
+{
+        instant paused_at = c->replication[g].handover.paused_at;
+
+        return paused_at.us != 0 &&
+               instant_before(c->now, instant_add(paused_at, span_add(c->timing.dead, RECONNECT_TIME)));
+}
+
+bool handover_delays_switchover(const struct cluster *c, uint8_t g)
+{
+        const struct group_replication *k = &c->replication[g];
+        uint64_t replicas = synchronous_replicas(c, g);
+
+        return handover_excuses_replicas(c, g) && k->request.wait == replicas &&
+               (k->report.awaited != replicas || k->report.caught_up != replicas);
 }
 
 /* --- The leader --- */

@@ -86,6 +86,16 @@ static void request_sync_set(struct cluster *c, uint8_t g, uint64_t set)
         c->changed = true;
 }
 
+/* Returns whether this node gives the group away, and the set is still the one of its last request. The leader may
+ * record a set and order a switchover in the same version. */
+static bool is_source_with_requested_set(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        const struct group_replication *k = &c->replication[g];
+
+        return is_self(c, a->from) && epoch_equal(a->from_epoch, k->epoch) &&
+               a->serial == k->request.serial && a->sync_set == k->request.requested;
+}
+
 /* Applies the committed synchronous set. The primary may wait for fewer replicas only if the committed set
  * answers this node's newest request (replication rule K2). Returns true if no request is pending. */
 static bool apply_committed_sync_set(struct cluster *c, uint8_t g)
@@ -93,6 +103,8 @@ static bool apply_committed_sync_set(struct cluster *c, uint8_t g)
         struct group_replication *k = &c->replication[g];
         const struct assignment *a = committed_assignment(c, g);
 
+        if (a && is_source_with_requested_set(c, g, a))
+                k->request.wait = without_self(c, a->sync_set);
         if (!a || !is_self(c, a->owner) || !epoch_equal(a->epoch, k->epoch) || a->sync_set == 0)
                 return false;
         /* The committed serial number can exceed this node's only after a network partition, if the other
@@ -148,31 +160,33 @@ static span replica_response_timeout(const struct cluster *c, uint8_t g, uint8_t
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
  * removed after the failure timeout. A replica whose data lacks the marker by which haven recognizes the
  * group's data (replication rule K7) is removed after the failure timeout or UNMARKED_REPLICA_TIMEOUT,
- * whichever is longer. */
-static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node)
+ * whichever is longer. A replica that shuts down stays until its `replacement` has joined. */
+static bool is_replica_lost(const struct cluster *c, uint8_t g, uint8_t node, uint64_t replacement)
 {
         const struct group_replication *k = &c->replication[g];
 
-        if (!is_group_member(c, g, node) || is_asynchronous(c, g, node) || is_leaving(c, node))
+        if (!is_group_member(c, g, node) || is_asynchronous(c, g, node) ||
+            (is_leaving(c, node) && !replacement))
                 return true;
         /* Do not wait for the previous owner, which must first stop its database server and restart it as a
          * replica. */
         if (node == k->former_owner && !(k->report.responsive & node_bit(node)))
                 return true;
-        return instant_reached(c->now,
-                               instant_add(k->responded_at[node], replica_response_timeout(c, g, node))) ||
+        bool is_late = instant_reached(
+                c->now, instant_add(k->responded_at[node], replica_response_timeout(c, g, node)));
+        return (is_late && !handover_excuses_replicas(c, g)) ||
                instant_reached(c->now, instant_add(k->marked_at[node],
                                                    span_max(c->timing.dead, UNMARKED_REPLICA_TIMEOUT))) ||
                instant_reached(c->now, instant_add(c->peer[node].silent_from, c->timing.dead));
 }
 
-static uint64_t find_lost_replicas(const struct cluster *c, uint8_t g)
+static uint64_t find_lost_replicas(const struct cluster *c, uint8_t g, uint64_t replacement)
 {
         uint64_t found = 0;
 
         for (uint64_t left = without_self(c, c->replication[g].request.requested); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
-                found |= is_replica_lost(c, g, node) ? node_bit(node) : 0;
+                found |= is_replica_lost(c, g, node, replacement) ? node_bit(node) : 0;
         }
         return found;
 }
@@ -235,7 +249,11 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
 {
         struct group_replication *k = &c->replication[g];
         bool settled = apply_committed_sync_set(c, g);
+        uint64_t replacement = settled ? handover_choose_replacement(c, g) : 0;
 
+        /* Commits wait during a handover, so it must also end while the set cannot change. */
+        if (!replacement && c->settings->group[g].sync_replicas_max && k->request.wait)
+                k->joining = 0;
         if (!k->primary_reported || c->ownership[g].state == OWNERSHIP_STOPPING ||
             c->ownership[g].state == OWNERSHIP_STOP_FAILED)
                 return;
@@ -246,13 +264,14 @@ static void update_sync_set_request(struct cluster *c, uint8_t g)
                         k->responded_at[i] = k->marked_at[i] = c->now;
                 return;
         }
-        uint64_t gone = find_lost_replicas(c, g) | (settled ? handover_choose_replica_to_remove(c, g) : 0);
+        uint64_t gone = find_lost_replicas(c, g, replacement);
         if (gone)
                 request_sync_set(c, g, k->request.requested & ~gone);
-        k->joining = find_sync_replica_candidates(c, g);
+        k->joining = replacement && !gone ? replacement : find_sync_replica_candidates(c, g);
         uint64_t found = settled && !gone ? find_caught_up_replicas(c, g) : 0;
         if (found)
-                request_sync_set(c, g, k->request.requested | found);
+                request_sync_set(c, g,
+                                 (replacement ? node_bit(c->settings->self) : k->request.requested) | found);
 }
 
 /* --- This node's own copy --- */

@@ -1,5 +1,6 @@
 /* Entry points of haven-data's engine for MariaDB 10.5 and later. See engine.h and family.h. */
 #include "database/mariadb/accounts.h"
+#include "database/mariadb/replication/acknowledge.h"
 #include "database/mariadb/replication/fetch.h"
 #include "database/mariadb/replication/local_gtids.h"
 #include "database/mariadb/replication/strict_mode.h"
@@ -156,7 +157,7 @@ static const struct data_role_phases phases = {
         .start_as_primary = maria_start_as_primary,
         .promote = maria_promote,
         .update_sync_set = maria_update_sync_set,
-        .serve = maria_serve,
+        .serve = maria_serve_and_acknowledge,
         .demote = maria_demote_if_primary,
         .resynchronize = maria_resynchronize,
         .start_as_replica = maria_start_as_replica,

@@ -125,8 +125,11 @@ struct maria_peer {
         int wait_events; /* The MYSQL_WAIT_* events that the client library is waiting for. */
         uint64_t started_at, next_poll;
         uint64_t last_response; /* Time of the last response; 0 if there was none on this connection. */
-        /* The next four fields are valid if the peer is a replica. */
+        /* The next six fields are valid if the peer is a replica. */
         struct gtid_set received;
+        /* MariaDB: how far the replica has read the local binary log; "" if it replicates from another server. */
+        char read_file[256];
+        uint64_t read_offset;
         /* gtid_set_sequence_sum() of the local binary log when the query was sent. */
         uint64_t local_position;
         uint32_t behind_seconds;
@@ -276,6 +279,9 @@ struct maria_engine {
                 struct gtid_set as_replica;
                 char *as_replica_history;
                 pid_t as_replica_pid;
+                /* The number of BINLOG statements that the server `counted_pid` has executed. */
+                uint64_t binlog_statements;
+                pid_t counted_pid;
         } history;
         /* The primary's response to the last status query; valid while its entry in `peer` has `is_primary`
          * set. */
@@ -363,6 +369,12 @@ struct maria_engine {
 static inline struct maria_engine *maria_get_engine(struct data_context *d)
 {
         return d->engine_state;
+}
+
+/* Returns true if commits have been waiting since before `node` connected with the account that may acknowledge them. */
+static inline bool maria_commits_predate_connection(const struct maria_engine *m, uint8_t node)
+{
+        return m->state.waiting_commits > 0 && m->last_ack_at < m->peer[node].connected_at;
 }
 
 /* Returns true for a replica with a configured replication delay. Such a replica has acknowledged no commits,

@@ -225,17 +225,20 @@ void maria_parse_replica_status(MYSQL_RES *result, MYSQL_ROW row, struct maria_s
         s->delay = (uint32_t)maria_column_int(result, row, "SQL_Delay");
 }
 
-/* Returns the replica that must acknowledge each commit, as a node mask for d->observed.waits, or 0 if there
- * is none. MariaDB accepts an acknowledgment from any replica. A node therefore qualifies only if its account
- * haven:confirm:NODE is the only unlocked one, and no other connection can acknowledge commits. */
-static uint64_t get_sync_replica_mask(const struct maria_server_state *now, uint32_t confirm_threads)
+/* Returns the replicas that must have each commit, as a node mask for d->observed.waits. MariaDB accepts an
+ * acknowledgment from any replica. A node therefore qualifies only if its account haven:confirm:NODE is the only
+ * unlocked one, and no other connection can acknowledge commits. In a handover, all accounts are locked, and no commit
+ * completes without either replica. */
+static uint64_t get_sync_replica_mask(struct data_context *d, uint32_t confirm_threads)
 {
-        bool one = now->unlocked_nodes != 0 && (now->unlocked_nodes & (now->unlocked_nodes - 1)) == 0;
+        const struct maria_server_state *now = &maria_get_engine(d)->state;
 
-        return now->semisync_enforced && one && now->semisync_clients <= confirm_threads &&
-                               (now->semisync_nodes & ~now->unlocked_nodes) == 0
-                       ? now->unlocked_nodes
-                       : 0;
+        if (!now->semisync_enforced || now->semisync_clients > confirm_threads ||
+            (now->semisync_nodes & ~now->unlocked_nodes) != 0)
+                return 0;
+        if (now->unlocked_nodes == 0 && __builtin_popcountll(d->desired.wait) > 1)
+                return d->desired.wait;
+        return __builtin_popcountll(now->unlocked_nodes) == 1 ? now->unlocked_nodes : 0;
 }
 
 /* Records the primary's position at the time it began to wait for the replica in `waits`. A replica that has
@@ -286,7 +289,10 @@ static void report_replica_state(struct data_context *d, uint8_t node)
                                                    ? DATA_STREAM_STREAMING
                                                    : DATA_STREAM_CATCHING_UP;
         d->observed.replica[node].behind_seconds = p->behind_seconds;
-        if ((m->sync_nodes & m->state.semisync_nodes & bit) != 0 && heard && p->is_receiving &&
+        bool acknowledges =
+                (m->state.semisync_nodes & bit) != 0 && !maria_commits_predate_connection(m, node);
+        bool is_handover = __builtin_popcountll(m->sync_nodes) > 1;
+        if ((m->sync_nodes & bit) != 0 && (acknowledges || is_handover) && heard && p->is_receiving &&
             maria_flavor.has_reached_sync_start(d, node))
                 d->observed.complete |= bit;
         /* A synchronous replica that may lack an acknowledged transaction is reported as unresponsive. The
@@ -317,7 +323,7 @@ static void warn_if_commits_are_locked(struct data_context *d)
 static void report_primary_state(struct data_context *d, uint32_t confirm_threads)
 {
         struct maria_engine *m = maria_get_engine(d);
-        uint64_t waits = get_sync_replica_mask(&m->state, confirm_threads);
+        uint64_t waits = get_sync_replica_mask(d, confirm_threads);
         bool bypassed = m->state.unacked_commits > m->unacked_commits && waits != 0 && waits == m->sync_nodes;
 
         if (bypassed && maria_flavor.kill_completes_commit && !m->killed_commits)

@@ -121,9 +121,12 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                 p->behind_seconds = (uint32_t)maria_column_int(result, row, "Seconds_Behind_Master");
                 p->is_receiving =
                         known && strcasecmp(maria_column_value(result, row, "Slave_IO_Running"), "Yes") == 0;
-                if (m->state.responsive && m->state.is_primary && m->lock_conn == NULL &&
-                    strcmp(maria_column_value(result, row, "Master_Host"),
-                           d->settings.node[d->settings.self].address) == 0)
+                bool follows = strcmp(maria_column_value(result, row, "Master_Host"),
+                                      d->settings.node[d->settings.self].address) == 0;
+                text_copy(p->read_file, sizeof(p->read_file),
+                          follows ? maria_column_value(result, row, "Master_Log_File") : "");
+                p->read_offset = strtoull(maria_column_value(result, row, "Read_Master_Log_Pos"), NULL, 10);
+                if (m->state.responsive && m->state.is_primary && m->lock_conn == NULL && follows)
                         maria_accounts_handle_refusal(
                                 d, (uint8_t)(p - m->peer),
                                 (unsigned)maria_column_int(result, row, "Last_IO_Errno"),

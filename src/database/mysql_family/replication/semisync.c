@@ -5,7 +5,8 @@
 
 #include <string.h>
 
-#define INFINITE_TIMEOUT "9223372036854775807"
+#define INFINITE_TIMEOUT    "9223372036854775807"
+#define SUCCESSOR_LAG_MAX_S 1
 
 static uint64_t node_mask(uint8_t node)
 {
@@ -42,14 +43,27 @@ bool maria_disable_semisync(struct maria_engine *m)
         return maria_execute(m, "set global rpl_semi_sync_%s_enabled = 0", maria_flavor.source);
 }
 
-/* Returns the replica that must acknowledge commits, or DATA_NO_NODE. MariaDB can wait for only one, so a
- * synchronous replica takes precedence over one that is still becoming synchronous. */
+/* Returns true if no commit may be acknowledged, because the synchronous role is changing hands (replication rule K13).
+ * The server accepts the acknowledgment of any replica, so it has no other way to wait for two. A successor applies its
+ * relay log before it reconnects, so the wait does not begin while the successor lags. */
+static bool must_hold_commits(const struct data_context *d)
+{
+        const struct maria_engine *m = d->engine_state;
+        uint64_t joining = d->desired.wait & d->desired.may_join;
+
+        return __builtin_popcountll(d->desired.wait) > 1 &&
+               (joining == 0 || m->state.unlocked_nodes == 0 ||
+                m->peer[__builtin_ctzll(joining)].behind_seconds <= SUCCESSOR_LAG_MAX_S);
+}
+
+/* Returns the replica that must acknowledge commits, or DATA_NO_NODE. A synchronous replica takes precedence over one
+ * that is still becoming synchronous. */
 static uint8_t choose_sync_replica(const struct data_context *d)
 {
         uint64_t wait = d->desired.wait & ~node_mask(d->settings.self);
         uint64_t first = (wait & ~d->desired.may_join) != 0 ? wait & ~d->desired.may_join : wait;
 
-        return first == 0 ? DATA_NO_NODE : (uint8_t)__builtin_ctzll(first);
+        return first == 0 || must_hold_commits(d) ? DATA_NO_NODE : (uint8_t)__builtin_ctzll(first);
 }
 
 /* Takes the user lock that invites `node` to acknowledge commits, unless this session already holds it. User
@@ -112,7 +126,7 @@ bool maria_prepare_semisync(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         uint8_t node = choose_sync_replica(d);
 
-        if (node == DATA_NO_NODE && !d->desired.strict)
+        if (node == DATA_NO_NODE && !d->desired.strict && !must_hold_commits(d))
                 return maria_disable_semisync(m);
         return allow_acks_only_from(d, node) && maria_enable_semisync(m);
 }
@@ -131,6 +145,20 @@ static bool block_commits_without_replica(struct data_context *d)
         return m->state.semisync_enforced || maria_enable_semisync(m);
 }
 
+/* A replica that reconnects makes the primary search the current binary log from its beginning, so that log is closed
+ * while commits still complete. */
+static bool hold_commits(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (m->state.unlocked_nodes != 0 && !maria_execute(m, "flush local binary logs"))
+                return false;
+        if ((m->state.unlocked_nodes | m->state.semisync_nodes) != 0 &&
+            !allow_acks_only_from(d, DATA_NO_NODE))
+                return false;
+        return m->state.semisync_enforced || maria_enable_semisync(m);
+}
+
 /* Makes a running primary wait for acknowledgments from the replica that the cluster names in
  * d->desired.wait. The primary always waits for a replica that is already synchronous. If the replica is
  * still becoming synchronous, the primary waits only once the replica is connected and has nearly caught up,
@@ -141,7 +169,9 @@ static enum data_step_result update_sync_replica(struct data_context *d)
         uint8_t node = choose_sync_replica(d);
         bool good = true;
 
-        if (node == DATA_NO_NODE && d->desired.strict) {
+        if (must_hold_commits(d)) {
+                good = hold_commits(d);
+        } else if (node == DATA_NO_NODE && d->desired.strict) {
                 good = block_commits_without_replica(d);
         } else if (node == DATA_NO_NODE) {
                 if (m->state.semisync_enabled)

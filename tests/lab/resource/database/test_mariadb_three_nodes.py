@@ -5,6 +5,7 @@ import signal
 import pytest
 
 from database_copies import Copies
+from handovers import hand_role_back_and_forth
 from lab import wait_for
 
 pytestmark = pytest.mark.memory
@@ -39,6 +40,12 @@ def test_the_third_node_replaces_a_synchronous_replica_in_standby(three):
         with d.lab.replication_held(d.c.machine("alpha")):
             d.c.power_cut("alpha")
         d.c.wait_group("db", node=third)
+
+
+def test_a_replica_is_synchronous_throughout_each_handover(three):
+    d, synchronous, third = three()
+    with d.written(clients=8) as writer:
+        hand_role_back_and_forth(d.c, writer, synchronous, third)
 
 
 def test_a_shutdown_of_the_primary_waits_for_the_third_node(three):

@@ -11,6 +11,7 @@ import databases_haven
 import mysql_cluster
 import mysql_servers
 from databases_haven import GROUP
+from handovers import hand_role_back_and_forth
 from lab import wait_for
 from lab.haven import haven_program
 from lab.health import wait_cleared, wait_problem
@@ -452,6 +453,14 @@ def test_three_nodes(start):
     wait_until_equal(c, "haven_rows.haven_rows", "shop.customers")
     assert said(c, "gamma", COPIED) == 1
     assert len(ask(gamma, "select user from mysql.user where user like 'haven:confirm:%' and account_locked = 'N'")) == 1
+
+
+def test_a_replica_is_synchronous_throughout_each_handover(start):
+    c = start(3)
+    wait(c, lambda: replicates(c, "beta", "alpha") and replicates(c, "gamma", "alpha"), "both replicas replicate")
+    replicas = sorted(c["alpha"].status()["groups"][0]["copies"][1:], key=lambda copy: not copy["counts"])
+    with written(c) as writer:
+        hand_role_back_and_forth(c, writer, *(copy["node"] for copy in replicas))
 
 
 def test_a_replica_that_has_run_outside_haven_takes_a_full_copy(start):
