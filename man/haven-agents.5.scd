@@ -206,6 +206,8 @@ follows as an ordinary switchover. There are three exceptions:
 - Another instance is promoted if the last primary is a Redis server that has lost its data.
 - heartbeat:mariadb chooses among the running instances by their transactions.
 
+A Redis replica that has not yet replicated from the last primary also waits for it, unless that server is known to have stopped.
+
 The group waits while the last primary cannot start, and while a node is offline that might have had the last primary. haven knows these
 nodes from the other nodes or the arbiter. After a forced quorum, or a boot alone with *arbiter fence*, it waits for all nodes of the group.
 To continue with the data on _NODE_, run *haven move* _GROUP_ _NODE_ *--accept-loss*. The other instances then copy that data.

@@ -79,6 +79,26 @@ def test_former_primary_that_kept_running_in_a_partition_waits_for_its_successor
     assert len(calls(c[first], "promote")) == 1
 
 
+@needs_redis
+def test_redis_that_has_not_copied_its_successor_waits_for_it(start):
+    """Both nodes lose their leases in turn, and keep their data in memory."""
+    c, first, second = start_redis(start)
+    c.lab.silence(c.machine(first))
+    wait_for(lambda: "role:slave" in redis(c[first], "info replication"), 60, "the isolated primary is demoted")
+    fail_over(c, first, second)
+    c[second].sh("nft add element inet lab cut { 6379 }")
+    fill(c[second], 1, 100)
+    c.lab.heal()
+    wait_for(lambda: "master_host:" + second in redis(c[first], "info replication"), 60, "the replica knows its primary")
+    c.lab.silence(c.machine(second))
+    wait_for(lambda: c[first].haven("confirm-off", second, "--yes", check=False).returncode == 0, 60, "the node is confirmed off")
+    wait_for_refusal(c, first)
+    c[second].sh("nft delete element inet lab cut { 6379 }")
+    c.lab.heal()
+    c.wait_group("db", second, timeout=120)
+    wait_for(lambda: [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2, 60, "both instances have the keys", 0.5)
+
+
 def test_last_primary_that_boots_alone_needs_no_operator(start):
     c, first, second = start_pair(start)
     c.power_cut(first)

@@ -72,8 +72,10 @@ void last_primary_record(struct promotable_resource *p, int primary)
                                                : p->role == ROLE_PROMOTED && p->r.state == RESOURCE_STARTED;
         struct engine_epoch epoch = own ? p->r.epoch : p->owner_epoch;
 
-        if ((own || (primary >= 0 && primary == p->owner)) && is_earlier(p->primary_epoch, epoch))
+        if ((own || (primary >= 0 && primary == p->owner)) && is_earlier(p->primary_epoch, epoch)) {
                 p->primary_epoch = epoch;
+                p->replication.has_joined = p->replication.replicating;
+        }
         if (!promotable_has_lease(p))
                 return;
         if (own)
@@ -116,13 +118,23 @@ bool last_primary_is_certain(const struct promotable_resource *p)
         return s->notes->is_synced(s->user) && find_absent_owner(p) < 0;
 }
 
+/* A primary that has only lost its lease still has the writes in its memory that this replica has never received. */
+static bool has_missed_running_primary(const struct promotable_resource *p, int last)
+{
+        return ocf_replication_is_joining(p) && last >= 0 && last != p->r.context->setup.self &&
+               !ocf_replication_has_final_position(p) &&
+               (resource_is_peer_absent(&p->r, last) || promotion_get_standing(p, last) >= STANDING_SURVIVOR);
+}
+
 /* Returns the other node whose instance must be promoted first, or -1. */
 static int find_awaited_node(const struct promotable_resource *p)
 {
         int self = p->r.context->setup.self, absent = find_absent_owner(p), last = last_primary_get(p);
 
-        if (!promotion_is_restarted(p) || promotion_find_primary(p) >= 0)
+        if (promotion_find_primary(p) >= 0)
                 return -1;
+        if (!promotion_is_restarted(p))
+                return has_missed_running_primary(p, last) ? last : -1;
         if (absent >= 0)
                 return absent;
         if (last < 0 || last == self || ocf_replication_has_final_position(p) ||

@@ -329,7 +329,8 @@ static bool find_missed_promotion(struct promotable_resource *p)
 {
         int primary = promotion_find_primary(p);
 
-        if (primary < 0 || !p->replication.broken || !strstr(p->replication.error, "no-such-master") ||
+        if (primary < 0 || !(p->replication.broken || ocf_replication_is_joining(p)) ||
+            !strstr(p->replication.error, "no-such-master") ||
             !promotable_has_elapsed(p->repeated_at, RETRY_DELAY))
                 return false;
         p->repeated_at = instant_now();

@@ -44,6 +44,7 @@ struct replication_state {
         bool is_stopped; /* No server listens. */
         bool lacks_copy; /* The server is known to have received no copy of the data since its start. */
         bool has_copy;
+        bool has_joined; /* The replica has replicated from the last primary. */
         struct replication_position position;
         char error[AGENT_TEXT_SIZE]; /* Why the server does not replicate. */
         instant failing_since;       /* When the replica was first seen not to replicate, or 0. */
@@ -215,6 +216,8 @@ bool last_primary_is_loss_accepted(const struct promotable_resource *p);
 void ocf_replication_step(struct promotable_resource *p);
 /* Returns true if the local server has been asked since the last primary was seen, or cannot be asked. */
 bool ocf_replication_is_current(const struct promotable_resource *p);
+/* Returns true for a Redis replica that has not been seen to replicate from the last primary. */
+bool ocf_replication_is_joining(const struct promotable_resource *p);
 /* Returns true if it is known whether the starting replica, which has lost its primary, has a copy of the data. */
 bool ocf_replication_has_asked_orphan(const struct promotable_resource *p);
 /* Returns true if the local server leaves haven's queries unanswered. A refusal is an answer. */

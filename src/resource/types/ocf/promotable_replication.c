@@ -145,7 +145,7 @@ static void on_query_done(void *user, const struct action_result *result)
                 action_succeeded(result) && sscanf(result->output, "%d %d %47s %llu %n", &replicating, &empty,
                                                    s->position.history, &s->position.offset, &at) == 4;
 
-        bool was_unknown = strcmp(s->position.history, UNKNOWN_HISTORY) == 0;
+        bool was_unknown = strcmp(s->position.history, UNKNOWN_HISTORY) == 0, had_copy = s->has_copy;
 
         s->query = NULL;
         s->query_ended = instant_now();
@@ -156,6 +156,7 @@ static void on_query_done(void *user, const struct action_result *result)
         s->replicating = ok && replicating;
         s->empty = ok && empty;
         s->has_copy = ok && strstr(result->output, "\n" AGENT_HAS_COPY);
+        s->has_joined |= s->replicating || (s->has_copy && !had_copy);
         s->is_stopped = result->status != -1 && WIFEXITED(result->status) &&
                         WEXITSTATUS(result->status) == AGENT_NOT_RUNNING;
         s->lacks_copy = s->is_stopped || (ok && !s->has_copy && !strstr(result->output, "\n" AGENT_LOADING));
@@ -204,6 +205,11 @@ bool ocf_replication_is_current(const struct promotable_resource *p)
         return p->server == AGENT_SERVER_NONE || instant_before(p->primary_seen_at, p->replication.answered);
 }
 
+bool ocf_replication_is_joining(const struct promotable_resource *p)
+{
+        return p->server == AGENT_SERVER_REDIS && p->role == ROLE_UNPROMOTED && !p->replication.has_joined;
+}
+
 bool ocf_replication_has_asked_orphan(const struct promotable_resource *p)
 {
         return p->orphaned_at.us != INSTANT_LONG_AGO.us &&
@@ -228,6 +234,7 @@ static void watch_replica(struct promotable_resource *p, bool has_primary)
         bool awaited = final[0] && !promotable_has_elapsed(p->primary_seen_at, HANDOVER_TIMEOUT) &&
                        !ocf_replication_has_final_position(p);
         bool urgent = s->target == TARGET_CATCHING_UP ||
+                      (has_primary && ocf_replication_is_joining(p) && !s->broken) ||
                       (!has_primary && (awaited || !ocf_replication_is_current(p)));
 
         s->broken &= !s->replicating;

@@ -245,6 +245,9 @@ const char *promotion_start_blocked_reason(struct promotable_resource *p)
 
 static const char *compare_with_peers(struct promotable_resource *p, long own_score)
 {
+        /* A replica with a higher score may be waiting for this instance. */
+        if (p->server == AGENT_SERVER_REDIS && p->standing == STANDING_SURVIVOR && is_last_primary(p))
+                return NULL;
         for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
                 int standing = promotion_get_standing(p, n);
                 if (standing > (int)p->standing && standing < STANDING_SURVIVOR &&
