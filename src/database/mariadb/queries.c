@@ -64,6 +64,8 @@ bool maria_query_replication(struct data_context *d)
 
         if (row != NULL)
                 parse_slave_status(result, row, &m->state.slave);
+        if (result != NULL)
+                maria_history_detect_replay(d);
         return result != NULL;
 }
 

@@ -30,6 +30,37 @@ void maria_history_observe(struct data_context *d, const char *history)
         m->history.as_replica_pid = m->state.pid;
 }
 
+/* A replayed log keeps the server_id of the primary, whose next transaction then hides it in the GTID history. However,
+ * every output of mariadb-binlog has a BINLOG statement, and replication executes none. */
+void maria_history_detect_replay(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (!m->state.slave.configured || d->desired.goal == DATA_GOAL_PRIMARY) {
+                m->history.counted_pid = 0;
+                return;
+        }
+        auto_free_result MYSQL_RES *result = maria_query(m, "show global status like 'Com_binlog'");
+        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
+        if (row == NULL)
+                return;
+        uint64_t count = strtoull(row[1], NULL, 10);
+        if (m->history.counted_pid == m->state.pid && count > m->history.binlog_statements) {
+                if (m->clone_reason[0] == '\0')
+                        data_log_event(
+                                d,
+                                "a client has replayed a binary log on this replica, and the primary does not have "
+                                "those changes; replay logs on the primary or on a temporary server");
+                text_copy(m->clone_reason, sizeof(m->clone_reason),
+                          "a binary log was replayed on this replica");
+                m->tables_differ = true;
+                if (!data_replacement_invalidate(d))
+                        return;
+        }
+        m->history.counted_pid = m->state.pid;
+        m->history.binlog_statements = count;
+}
+
 void maria_history_begin_comparison(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);

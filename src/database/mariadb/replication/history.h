@@ -6,6 +6,9 @@
 
 /* Stores the local server's gtid_binlog_state. Called in each inspection, after `binlog_pos` is set. */
 void maria_history_observe(struct data_context *d, const char *history);
+/* Invalidates the data and sets `clone_reason` if a client has replayed a binary log on this replica. Called in each
+ * inspection of a read-only server, after `slave` is set. */
+void maria_history_detect_replay(struct data_context *d);
 /* Remembers the local history for maria_history_compare(). Call this before the primary is asked for its
  * history. The primary's history is then the later one, so a replica never appears to be ahead. */
 void maria_history_begin_comparison(struct data_context *d);

@@ -127,6 +127,24 @@ def test_a_local_write_is_detected_after_replication_has_passed_it(group):
     assert not os.path.exists(beta.data + "/.haven/before/haven.redundant")
 
 
+def test_a_replayed_log_is_detected_after_the_primary_has_overtaken_it(group):
+    g, alpha, beta = start(group)
+    [(log, begin, *_)] = alpha.ask("show master status")
+    alpha.ask("insert into shop.orders values (2)")
+    replay = subprocess.run(["mariadb-binlog", "--no-defaults", "--start-position=%d" % begin, os.path.join(alpha.data, log)],
+                            check=True, stdout=subprocess.PIPE).stdout
+    alpha.ask("delete from shop.orders where id = 2")
+    wait_compared(g, beta)
+    wait_for(lambda: beta.ask("select @@gtid_slave_pos") == alpha.ask("select @@gtid_binlog_pos"), WAIT, beta.story)
+    os.kill(beta.process.pid, signal.SIGSTOP)
+    subprocess.run(["mariadb", "--no-defaults", "--socket=%s/haven.sock" % beta.data], input=replay, check=True)
+    alpha.ask("insert into shop.orders values (3)")
+    wait_orders(beta, [1, 2, 3])
+    os.kill(beta.process.pid, signal.SIGCONT)
+    rejoin(g, beta)
+    wait_orders(beta, [1, 3])
+
+
 def test_restarting_replication_does_not_hide_a_local_write(group):
     g, alpha, beta = start(group)
     wait_compared(g, beta)
