@@ -37,20 +37,43 @@ static void preload_freebind(const char *configured)
         add_variable("LD_PRELOAD", preload);
 }
 
+static void read_debian_file(const struct data_context *d, const char *name, struct pg_conf *ret_file)
+{
+        const char *config = pg_get_engine(d)->install.config, *slash = strrchr(config, '/');
+        char path[PG_PATH_SIZE];
+
+        assert(slash != NULL);
+        text_format(path, sizeof(path), "%.*s/%s", (int)(slash - config), config, name);
+        if (text_starts_with(path, "/etc/"))
+                pg_conf_read_variables(ret_file, path);
+}
+
+bool pg_find_pg_ctl_options(const struct data_context *d, char text[static DATA_TEXT_SIZE])
+{
+        struct pg_conf file = {0};
+
+        read_debian_file(d, "pg_ctl.conf", &file);
+        const struct pg_conf_entry *e = pg_conf_find(&file, "pg_ctl_options");
+        bool found = e != NULL && e->value[0] != '\0';
+        if (found) {
+                text_format(
+                        text, DATA_TEXT_SIZE,
+                        "haven ignores pg_ctl_options = '%s' in %s, because it does not use pg_ctl; set server parameters in postgresql.conf, and limits in the unit",
+                        e->value, e->file);
+                text_sanitize(text);
+        }
+        pg_conf_free(&file);
+        return found;
+}
+
 char *const *pg_build_environment(const struct data_context *d, bool for_postmaster)
 {
         const struct pg_engine *pg = pg_get_engine(d);
-        const char *slash = strrchr(pg->install.config, '/');
-        char path[PG_PATH_SIZE];
         struct pg_conf file = {0};
 
-        assert(slash != NULL);
         while (variables.count > 0)
                 free(variables.item[--variables.count]);
-        text_format(path, sizeof(path), "%.*s/environment", (int)(slash - pg->install.config),
-                    pg->install.config);
-        if (text_starts_with(path, "/etc/"))
-                pg_conf_read_variables(&file, path);
+        read_debian_file(d, "environment", &file);
         for (size_t i = 0; i < file.count; i++)
                 add_variable(file.entry[i].name, file.entry[i].value);
         /* Its unit protects the postmaster from the OOM killer. This makes its children give that up. */

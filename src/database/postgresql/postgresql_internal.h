@@ -663,6 +663,8 @@ void pg_kill_external_wal_senders(struct data_context *d);
 
 /* Returns the variables to add to those of the unit (unit.h), or NULL. They are valid until the next call. */
 char *const *pg_build_environment(const struct data_context *d, bool for_postmaster);
+/* Returns true, and sets `text` to a notice, if Debian's pg_ctl.conf has options. */
+bool pg_find_pg_ctl_options(const struct data_context *d, char text[static DATA_TEXT_SIZE]);
 /* Creates the missing directories for sockets and statistics. The server reports those that stay missing. */
 void pg_create_runtime_directories(const struct data_context *d);
 

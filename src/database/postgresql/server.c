@@ -235,6 +235,9 @@ static enum data_step_result launch_server(struct data_context *d, const struct 
                 argv[n++] = set;
                 argv[n] = keep;
         }
+        char ignored[DATA_TEXT_SIZE];
+        if (pg->starts_failed == 0 && pg_find_pg_ctl_options(d, ignored))
+                data_log_event(d, "%s", ignored);
         pg_create_runtime_directories(d);
         int r = data_server_start(d, argv, pg_build_environment(d, true));
         if (r != 0)

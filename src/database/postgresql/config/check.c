@@ -250,6 +250,8 @@ void pg_check_config(struct data_context *d)
         pg_read_pid_file(d);
         check_port(d);
         check_command_line(d);
+        if (pg_find_pg_ctl_options(d, why))
+                puts(why);
         check_apply_delay(d);
         print_overridden_settings(d);
         check_hba_rules(d);

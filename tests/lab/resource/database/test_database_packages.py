@@ -10,6 +10,7 @@ import databases_haven
 from database_pair import FAILING, PENDING, Pair, Upgradable
 from databases_haven import ENGINES, GROUP, missing
 from lab import health, wait_for
+from lab.haven import haven_program
 from lab.tools import PG_BIN, PG_VERSION, build
 
 pytestmark = pytest.mark.memory
@@ -146,6 +147,17 @@ def test_debians_environment_file_applies_to_the_archive_command(request, lab):
     p.writer.wait_commit()
     segment = p.sql("beta", "select pg_walfile_name(pg_switch_wal())")
     wait_for(lambda: segment in p.sh("beta", 'ls "%s"' % store), 60, "the segment is archived", 0.5)
+
+
+def test_ignored_pg_ctl_options_are_reported(request, lab):
+    p = Pair(request, lab, "postgresql")
+    notice = "haven ignores pg_ctl_options = '-o --work-mem=64MB'"
+    check = "%s -s %s check %s 2>&1" % (haven_program(), p.c["beta"].socket, p.c.config_path("beta"))
+    assert "pg_ctl_options" not in p.sh("beta", check)
+    p.sh("beta", """echo "pg_ctl_options = '-o --work-mem=64MB'" >/etc/postgresql/%s/main/pg_ctl.conf""" % PG_VERSION)
+    assert notice in p.sh("beta", check)
+    p.database("restart")
+    assert notice in p.events("beta")
 
 
 def test_edit_of_the_generated_access_rules_is_reported(request, lab):
