@@ -19,6 +19,8 @@
 #define DROP_IN_HEADER                                                                                       \
         "# Written by haven, which overwrites changes. To use this unit without haven, see haven-databases(5).\n"
 
+#define POSTGRESQL_SETTINGS "KillMode=mixed\nTimeoutStopFailureMode=abort\nWatchdogSignal=SIGTERM\n"
+
 /* The words with which each command of the drop-in begins. */
 #define COMMAND_PREFIX                                                                                       \
         PATH_FORMAT("%s/haven-unit-env %s/haven-unit", program_directory(), program_directory())
@@ -116,7 +118,7 @@ bool drop_in_install(const struct drop_in *d)
                     "ExecCondition=%s ask %s\n"
                     "ExecStart=\nExecStart=%s run %s\nExecStartPost=\nExecStartPost=%s ready %s\n"
                     "ExecStop=\nExecStop=-%s stop %s\n",
-                    companion_unit(d, companion), unit_is_postgresql(d->unit) ? "KillMode=mixed\n" : "",
+                    companion_unit(d, companion), unit_is_postgresql(d->unit) ? POSTGRESQL_SETTINGS : "",
                     d->state[0] != '\0' ? PATH_FORMAT("ReadWritePaths=\"-%s\"\n", d->state) : "", prefix,
                     arguments, prefix, arguments, prefix, arguments, prefix, arguments);
         if (!write_companion(d, companion, &changed) || !write_file(DROP_IN_PATH(d->unit), text, &changed))

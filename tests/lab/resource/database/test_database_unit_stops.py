@@ -77,7 +77,7 @@ def test_stop_without_haven_data_completes_no_commit(lab, servers, engine):
 def test_stop_timeout_with_hung_haven_data_completes_no_commit(lab, servers, engine):
     s = Site(lab, servers, engine)
     s.c.guard.accept_blocked()
-    for setting in ["KillMode=control-group", "KillSignal=SIGINT"] if engine == "postgresql" else ["KillMode=mixed"]:
+    for setting in ["KillMode=control-group\\nKillSignal=SIGINT", "KillSignal=SIGINT"] if engine == "postgresql" else ["KillMode=mixed"]:
         with abandoned_commits(s, havend_hung) as name:
             stop_slow_server(s, name, LATER_DROP_IN % ("TimeoutStopSec=3\\n" + setting) + "systemctl stop --no-block UNIT", 5)
     s.check()
