@@ -1,5 +1,5 @@
 /* Scenarios in which a planned operation must not cause an outage. */
-#include "scenarios/scenario.h"
+#include "scenarios/replication_helpers.h"
 
 #include "world/arbiter_model.h"
 
@@ -53,6 +53,20 @@ static void test_command_needs_verified_target(struct scenario_context *s)
         scenario_expect_holder(s, 0, ALPHA);
         world_set_verification(s->w, BETA, VERIFICATION_PASSED);
         scenario_run_for(s, span_s(2));
+        scenario_expect_holder(s, 0, BETA);
+}
+
+/* A replica writes its marker only after it has learned that it is synchronous. */
+static void test_move_waits_for_marker(struct scenario_context *s)
+{
+        world_power_off(s->w, BETA);
+        world_restore_data(s->w, BETA, true);
+        scenario_run_for(s, span_s(3));
+        world_power_on(s->w, BETA);
+        for (int i = 0; i < 30000 && scenario_sync_set(s) != 3; i++)
+                scenario_run_for(s, span_ms(1));
+        issue_checked(s, ALPHA, COMMAND_MOVE, BETA);
+        scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, BETA);
 }
 
@@ -318,6 +332,10 @@ const struct scenario scenarios_planned[] = {
          "a move ends when the primary crashes at its target",
          {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness},
          test_move_ends_with_crash_of_primary},
+        {"move-to-new-replica",
+         "a move is accepted as soon as its target is synchronous",
+         {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness},
+         test_move_waits_for_marker},
         {"move-promotion-fails",
          "a move or a failback whose promotion has failed is not repeated",
          {.nodes = 2, .replicated = 1, .arbiter = &arbiter_witness, .failures_persist = true},

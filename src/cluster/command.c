@@ -256,6 +256,21 @@ bool command_is_ready(const struct cluster *c)
         return c->command_count && (!c->command[0].checked || c->command_predicted);
 }
 
+/* A replica shows as synchronous a moment before it has marked its data, and can be promoted (replication rule K7). */
+static bool is_move_to_unmarked_replica(const struct cluster *c, const struct cluster_command *command)
+{
+        int g = command->type == COMMAND_MOVE ? cluster_group_index(c, command->group) : -1;
+        const struct assignment *a = g < 0 ? NULL : group_assignment(c, (uint8_t)g);
+
+        if (!a || command_resolve_move_target(c, (uint8_t)g, command->node) != NODE_NONE)
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (a->sync_set & node_bit(i) && (command->node == i || command->node == NODE_NONE) &&
+                    eligibility_of_node(c, (uint8_t)g, i) == ELIGIBILITY_OUT_OF_SYNC)
+                        return true;
+        return false;
+}
+
 /* Holds a checked command back while its obstacle may end, and refuses it if the obstacle remains. This happens
  * on the sender, so that a refused command never reaches the leader, which may also be of an older release. */
 static void predict_oldest_command(struct cluster *c)
@@ -263,7 +278,8 @@ static void predict_oldest_command(struct cluster *c)
         if (!cluster_has_lease(c, c->now))
                 return;
         struct planned_obstacle obstacle = planned_predict_command(c, &c->command[0]);
-        if (obstacle.groups && obstacle.temporary && instant_before(c->now, c->command_deadline[0]))
+        if (((obstacle.groups && obstacle.temporary) || is_move_to_unmarked_replica(c, &c->command[0])) &&
+            instant_before(c->now, c->command_deadline[0]))
                 return;
         renew_command_deadlines(c);
         c->changed = true;
