@@ -24,9 +24,10 @@ group shop-db {
 }
 """
 HARMLESS = ["status", "start", "enable", "reenable", "disable", "reset-failed"]
+UPGRADE = "NEEDRESTART_MODE=a apt-get install -y {package}"
 COMMANDS = [*("systemctl %s {unit}" % verb for verb in ("start", "reload", "restart", "try-restart", "reload-or-restart", "stop")),
             *("service {umbrella} " + verb for verb in ("status", "start", "reload", "force-reload", "restart", "stop")),
-            "NEEDRESTART_MODE=a apt-get install -y --reinstall {package}"]
+            UPGRADE]
 EXTRA_GAP_MAX = 1.0
 Outcome = collections.namedtuple("Outcome", "status gap runs refused")
 
@@ -69,6 +70,7 @@ class Site:
     """Two nodes and a witness, set up as the guides say."""
 
     def __init__(self, debian, kind):
+        self.debian = debian
         self.nodes = db1, db2 = [debian.add("db%d" % number, number, available=AVAILABLE) for number in (1, 2)]
         witness = debian.add("witness", 9, available=AVAILABLE, haven=["haven-witness"])
         for node in self.nodes:
@@ -181,9 +183,19 @@ def count_refusals(node, engine):
     return len(re.findall("canceled the restart.*no_such_option", node.sh("journalctl -u " + engine.unit).stdout))
 
 
+def installed_version(node, package):
+    return node.sh("dpkg-query -Wf '${Version}' " + package).stdout
+
+
 def observe(site, node, writer, command, is_invalid):
     """Runs the command, and then brings the server back as an administrator would."""
-    engine = site.engine
+    engine, is_upgrade = site.engine, command == UPGRADE
+    package = engine.upgraded[0]
+    command, version = command.format(unit=engine.unit, umbrella=engine.umbrella, package=package), installed_version(node, package)
+    if is_upgrade:
+        if site.debian.published == 0 or version.endswith("+update%d" % site.debian.published):
+            site.debian.publish_updates(package)
+        node.sh("apt-get update")
     node.sh("systemctl reset-failed; " + (engine.invalid if is_invalid else "true"))
     writer.wait_commit(timeout=120)
     refusals, began = count_refusals(node, engine), now()
@@ -191,6 +203,7 @@ def observe(site, node, writer, command, is_invalid):
     # A stop of postgresql.service does not wait for the instances.
     wait_for(lambda: not node.sh("systemctl show -P Job " + engine.unit).stdout.strip(), 120, site.story, 0.1)
     runs = site.server(node) is not None
+    assert (installed_version(node, package) != version) == is_upgrade
     node.sh("rm -f /etc/postgresql/*/main/conf.d/invalid.conf /etc/mysql/conf.d/invalid.cnf\n"
             "systemctl start %s %s\n%s" % (engine.unit, engine.umbrella, engine.query % "select 1"), timeout=300)
     writer.wait_commit(timeout=120)
@@ -209,7 +222,6 @@ def test_commands_behave_as_on_one_server(site, debian):
                 node.sh("%s; systemctl restart %s" % (engine.slow, engine.unit), timeout=300)
         site.wait_redundant()
         for command in COMMANDS:
-            command = command.format(unit=engine.unit, umbrella=engine.umbrella, package=engine.upgraded[0])
             alone = observe(site, single, single_writer, command, configuration == "invalid")
             for role in 0, 1:
                 for _ in range(3):  # A busy computer can lengthen any one gap.
