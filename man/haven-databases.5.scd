@@ -355,9 +355,10 @@ A failover ends the blocking sessions at once, and a switchover after half a sec
 The server runs in the systemd unit that has its data directory: _postgresql@VERSION-NAME_ in Debian's layout, a unit _postgresql\*_ with
 that *PGDATA*, and _mariadb_, _mysql_ or _mysqld_ for the *datadir* of the default option file. haven's drop-in
 _/etc/systemd/system/UNIT.d/zz-haven.conf_ replaces *ExecStart*, *ExecStartPost*, *ExecStop*, *Restart*, *TimeoutStartSec*, the stop signals
-and, for PostgreSQL, *KillMode*. It adds haven's directory in _/var/lib/haven-data_ to *ReadWritePaths*, and starts the companion unit
-_haven-announces-UNIT_. Its commands run as the server's user. The unit's other settings apply, as do *MYSQLD_OPTS* and Debian's file
-_environment_. The unit may be enabled or disabled. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
+and, for PostgreSQL, *KillMode* and *TimeoutStopFailureMode*. It adds haven's directory in _/var/lib/haven-data_ to *ReadWritePaths*, and
+starts the companion unit _haven-announces-UNIT_. Its commands run as the server's user. The unit's other settings apply, as do
+*MYSQLD_OPTS* and Debian's file _environment_. Options in _pg_ctl.conf_ do not, and *haven check* reports them. The unit may be enabled or
+disabled. Tested with Debian 12's and 13's units, and for MySQL with one that follows Ubuntu's.
 
 *systemctl start*
 	Returns when the server accepts connections, and fails if the server cannot start, or if havend or the group is stopped. The command
@@ -371,8 +372,9 @@ _environment_. The unit may be enabled or disabled. Tested with Debian 12's and 
 	and *systemctl status* of the server's unit shows the reason.
 
 *systemctl stop*
-	A primary serves for up to 60 seconds while a synchronous replica lags, and then switches over. It does not wait for failover slots. If no
-	switchover has begun after 5 seconds, the primary stops in place, and the rest of its group keeps running.
+	A primary switches over as for *haven move*, and serves meanwhile. A stop cannot be refused, so the primary waits at most 60 seconds
+	for a long write, and as long for a lagging replica or a failover slot. If no switchover has begun after 5 seconds, the primary stops
+	in place, and the rest of its group keeps running.
 
 	The server stays stopped until *systemctl start*, or until the group or havend is stopped and started. If a package manager is running
 	at the time of the stop, haven starts the server 5 seconds after that program has exited.
@@ -380,7 +382,7 @@ _environment_. The unit may be enabled or disabled. Tested with Debian 12's and 
 As without haven, Debian's _postgresql.service_ neither waits until its instances have stopped nor fails if they cannot start.
 
 In maintenance mode, no replica takes over, and a stopped primary returns as the primary, unless it was killed, its data has changed or
-havend has restarted meanwhile. *haven health* reports *data-server-failing* for a server that has been stopped for 15 seconds.
+havend was stopped meanwhile. *haven health* reports *data-server-failing* for a server that has been stopped for 15 seconds.
 
 A commit that waits for its replica fails when the unit stops, even if havend is dead or hung. Do not send SIGINT to PostgreSQL's backends,
 as *systemctl kill --signal=INT* does: like a cancel request, that signal ends the wait and reports success.
@@ -554,9 +556,10 @@ A crash of a replica's machine can lose acknowledged transactions from its relay
 whose relay log cannot be read, must catch up before it can be promoted.
 
 A replica can be promoted only while its GTID history (*gtid_binlog_state*) is contained in the primary's. haven compares the histories
-twice a second, and checks before a promotion that no client has written to the replica. A replica that has a transaction of its own, or
-that cannot apply a transaction, takes a full copy. A change made with *sql_log_bin* = 0, or under a GTID that the primary has, is not
-detected. After three full copies less than 30 minutes apart, a replica stops replicating until 30 minutes after the third.
+twice a second, and checks before a promotion that no client has written to the replica. A replica takes a full copy if it has a
+transaction of its own, if a client has replayed a binary log on it, or if it cannot apply a transaction. Any other change made with
+*sql_log_bin* = 0, or under the primary's *server_id*, can go undetected. After three full copies less than 30 minutes apart, a replica
+stops replicating until 30 minutes after the third.
 
 _Maintenance statements_ are exempt, because they change no data: every form of *FLUSH*, and *ANALYZE* and *OPTIMIZE* of tables or
 partitions. *REPAIR TABLE* is not among them. The replica's binary log then has a sequence number twice. Give *mariadb-binlog* the option

@@ -204,8 +204,8 @@ A logical slot survives a change of the primary only if it has the *failover* op
 - A switchover or failback waits until the target has a persistent copy of each slot. The wait is limited like that for a lagging replica
   (*haven-databases*(5)). If the time runs out, the switchover is canceled.
 - After *haven standby*, the primary keeps serving until the target has the copies or you run *haven online*. When the time has run out,
-  *haven health* reports *data-switchover-waiting*, and *haven standby --wait* fails. A shutdown of havend does not wait beyond that time,
-  and the lost slots are reported as *data-slot-lost*.
+  *haven health* reports *data-switchover-waiting*, and *haven standby --wait* fails. A stop of havend or of the server's unit does not
+  wait beyond that time, and the lost slots are reported as *data-slot-lost*.
 - A returning replica joins the synchronous set when it has the copies, or after 30 s.
 - PostgreSQL can create a copy only while the consumer advances the slot. Until then, *haven health* reports *data-slot-missing*, and a
   failover would lose the slot. This also applies to a replica that was rewound or copied again. The database need not have any writes.

@@ -235,6 +235,7 @@ struct cluster_event {
         bool files_missing;
         uint8_t partial;     /* With `not_ready`: as in struct group_report. */
         bool out_of_service; /* Without `not_ready`: as in struct group_report. */
+        bool still_serves;   /* With `out_of_service`: likewise. */
         bool links_down;     /* With `partial`: no heartbeat link is known to have a carrier. */
         /* For CLUSTER_EV_ARBITER: the time of the request, read from the clock before any part of the request
          * was sent (rules 21 and 24). */

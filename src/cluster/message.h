@@ -215,8 +215,8 @@ struct group_report {
         enum verification verification; /* always VERIFICATION_PASSED from an older release */
         /* The group runs on that node, and a switchover would do harm now, for example to a long database write. */
         bool pinned;
-        /* With OWNERSHIP_STOPPING: the stop waits for programs of `haven run`, and the group serves meanwhile. Only the
-         * status depends on these. */
+        /* With OWNERSHIP_STOPPING: the stop waits for programs of `haven run`, and the group serves meanwhile. With
+         * OWNERSHIP_STARTED, `still_serves` means that the node is out of service only after its switchover. */
         bool awaits_programs, still_serves;
         /* The number of connections that the node keeps after it has released the group (groups/keep.c). */
         uint32_t kept;

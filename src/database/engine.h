@@ -72,6 +72,8 @@ struct data_engine {
         /* Returns true if the stopped server was shut down cleanly as the primary, and still has that data. With
          * DATA_SUSPENDED, start_as_primary() must then start it writable, and waiting for its replicas. May be NULL. */
         bool (*can_resume)(struct data_context *d);
+        /* With can_resume(): an entry of the data directory that each clean shutdown modifies. */
+        const char *shutdown_file;
         /* Functions for the operations of `haven database` (operation.h); NULL if the engine supports
          * none. */
         const struct data_operations *operations;

@@ -10,6 +10,7 @@
 #include "database/error_text.h"
 #include "database/iteration.h"
 #include "database/operation.h"
+#include "database/package/suspension.h"
 #include "database/package/unit.h"
 #include "database/process.h"
 #include "database/replay_target.h"
@@ -214,6 +215,7 @@ static void initialize_process(const char *engine)
         if (context.engine->init(&context) != 0)
                 exit_with_error("%s", context.observed.text);
         data_unit_adopt(&context);
+        data_suspension_load(&context);
 }
 
 /* Receives all pending messages; only the latest desired state is kept. Returns true if a desired state or a

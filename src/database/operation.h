@@ -41,6 +41,8 @@ struct data_operations {
          * *ret_lowers_limits if the primary's files lower a limit such as max_connections (see
          * `lowers_limits` in operation_protocol.h). */
         bool (*check_restart)(struct data_context *d, bool *ret_lowers_limits);
+        /* Returns a number that changes with the content of the server's configuration files. */
+        uint32_t (*digest_config)(struct data_context *d);
         /* Makes the engine's resynchronize() replace the data with a new copy. Without `accept_loss`, the
          * old data is deleted only if the primary is known to have all of it. */
         bool (*rebuild_begin)(struct data_context *d, bool accept_loss);

@@ -456,7 +456,7 @@ static void update_held_group(struct cluster *c, uint8_t g, const struct assignm
                  (ownership->state == OWNERSHIP_FAILED ||
                   (is_new_owner_ready(c, a, g) && !ownership_awaits_dependents(c, g) &&
                    !migration_keeps_source_running(c, g) && !must_finish_promotion(c, g, a) &&
- !handover_delays_switchover(c, g))))
+                   !handover_delays_switchover(c, g))))
                 hand_over_group(c, g, a);
         else if (migration_target_may_finish_start(c, g))
                 try_start_group(c, g, a);

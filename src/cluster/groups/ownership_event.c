@@ -86,8 +86,10 @@ static void on_eligibility_changed(struct cluster *c, uint8_t g, const struct cl
         bool same = ownership->degraded == degraded && ownership->not_ready == unable &&
                     !ownership->partial == !partial;
         bool out_of_service = degraded && !unable && event->out_of_service;
-        c->changed |= ownership->partial != partial || ownership->out_of_service != out_of_service;
+        c->changed |= ownership->partial != partial || ownership->out_of_service != out_of_service ||
+                      ownership->serves_until_moved != event->still_serves;
         ownership->out_of_service = out_of_service;
+        ownership->serves_until_moved = event->still_serves;
         ownership->partial = partial;
         ownership->links_down = event->links_down;
         if (regained && ownership->freezing.phase != FREEZE_NONE)

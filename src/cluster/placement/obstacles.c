@@ -16,6 +16,7 @@ static const enum obstacle_rank obstacle_rank[OBSTACLE_COUNT + 1] = {
         [OBSTACLE_DATABASE_STOPPED] = LOCAL_RANK_OUT_OF_SERVICE,
         [OBSTACLE_LOCAL_SERVICE] = LOCAL_RANK_OUT_OF_SERVICE,
         [OBSTACLE_CUT_OFF] = LOCAL_RANK_OUT_OF_SERVICE,
+        [OBSTACLE_DATABASE_STOPPING] = LOCAL_RANK_OUT_OF_SERVICE,
         [OBSTACLE_NO_ROUTE] = LOCAL_RANK_IMPAIRED,
         [OBSTACLE_NODE_CHECK] = LOCAL_RANK_IMPAIRED,
         [OBSTACLE_DISK_FULL] = LOCAL_RANK_IMPAIRED,
@@ -48,7 +49,8 @@ static uint8_t rate_partial_service(const struct obstacle_facts *f)
 
 struct eligibility_report obstacles_rate(const struct obstacle_facts *facts)
 {
-        enum obstacle_rank rank = obstacle_rank[obstacles_find_worst(facts->present)];
+        enum obstacle worst = obstacles_find_worst(facts->present);
+        enum obstacle_rank rank = obstacle_rank[worst];
         uint8_t partial = rate_partial_service(facts);
         bool is_cut_off = facts->cut_off > 0 && facts->cut_off == facts->served;
 
@@ -59,6 +61,7 @@ struct eligibility_report obstacles_rate(const struct obstacle_facts *facts)
                                            .partial = partial,
                                            .links_down = partial && facts->links_down,
                                            .out_of_service = rank == LOCAL_RANK_OUT_OF_SERVICE || is_cut_off,
+                                           .still_serves = worst == OBSTACLE_DATABASE_STOPPING && !is_cut_off,
                                            .files_missing = facts->files_missing};
 }
 
@@ -71,6 +74,7 @@ struct cluster_event obstacles_make_event(struct eligibility_report report, uint
                                       .partial = report.partial,
                                       .links_down = report.links_down,
                                       .out_of_service = report.out_of_service,
+                                      .still_serves = report.still_serves,
                                       .files_missing = report.files_missing,
                                       .text = text};
 }

@@ -9,18 +9,19 @@ enum obstacle {
         OBSTACLE_NO_STORAGE_ACCESS, /* the node has not been unfenced */
         OBSTACLE_REPLICA_LAGS,      /* the group reads from a local replica that is unreadable or lags */
         OBSTACLE_RESOURCE,          /* a resource of the group cannot run here */
-        OBSTACLE_DATABASE_STOPPED,  /* the database's unit was stopped, or its restart has failed */
+        OBSTACLE_DATABASE_STOPPED,  /* the database's unit has stopped, or its restart has failed */
         OBSTACLE_LOCAL_SERVICE,     /* a check with `everywhere`, or a needed local instance, is not up */
         OBSTACLE_CUT_OFF,           /* the node does not reach its clients or its real servers */
+        OBSTACLE_DATABASE_STOPPING, /* the database's unit is to stop, and the primary serves until its switchover */
         OBSTACLE_NO_ROUTE,          /* the node lacks the default route */
         OBSTACLE_NODE_CHECK,        /* a health check of the node, without `penalty`, is down */
         OBSTACLE_DISK_FULL,         /* the group's database has run out of disk space */
         OBSTACLE_OUTDATED,          /* a resource prefers another node, usually for its newer data */
-        OBSTACLE_TOLERATED_CHECK,   /* the group keeps running here although a check is down */
-        OBSTACLE_PROBLEM,           /* a problem predicts that a start would fail */
-        OBSTACLE_DRILL,             /* `haven drill` simulates a failure */
-        OBSTACLE_UPGRADED,          /* the group's database server is to be restarted with a new program */
-        OBSTACLE_READS_PRIMARY,     /* the group prefers a replica, but this node is the primary */
+        OBSTACLE_TOLERATED_CHECK, /* the group keeps running here although a check is down */
+        OBSTACLE_PROBLEM,         /* a problem predicts that a start would fail */
+        OBSTACLE_DRILL,           /* `haven drill` simulates a failure */
+        OBSTACLE_UPGRADED,        /* the group's database server is to be restarted with a new program */
+        OBSTACLE_READS_PRIMARY,   /* the group prefers a replica, but this node is the primary */
         OBSTACLE_COUNT
 };
 
@@ -37,7 +38,7 @@ struct obstacle_facts {
 
 /* The content of CLUSTER_EV_ELIGIBILITY. */
 struct eligibility_report {
-        bool degraded, not_ready, links_down, out_of_service, files_missing;
+        bool degraded, not_ready, links_down, out_of_service, still_serves, files_missing;
         uint8_t partial;
 };
 

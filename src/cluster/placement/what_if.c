@@ -63,11 +63,20 @@ void what_if_simulate(const struct cluster *c, const struct what_if_scenario *wh
         }
 }
 
+bool what_if_must_switch_over(const struct cluster *c, uint8_t group, uint8_t node)
+{
+        struct group_report report = cluster_group_report(c, node, group);
+        enum eligibility p = eligibility_of_node(c, group, node);
+
+        return p == ELIGIBILITY_LEAVING ||
+               (p != ELIGIBILITY_OFFLINE && report.state == OWNERSHIP_STARTED && report.still_serves);
+}
+
 bool what_if_is_switchover(const struct cluster *c, uint8_t group, uint8_t node)
 {
         enum eligibility p = eligibility_of_node(c, group, node);
 
-        return (p == ELIGIBILITY_OK || p == ELIGIBILITY_LEAVING || p == ELIGIBILITY_STANDBY ||
-                p == ELIGIBILITY_MAINTENANCE) &&
+        return (p == ELIGIBILITY_OK || p == ELIGIBILITY_STANDBY || p == ELIGIBILITY_MAINTENANCE ||
+                what_if_must_switch_over(c, group, node)) &&
                (!is_self(c, node) || cluster_has_lease(c, c->now));
 }

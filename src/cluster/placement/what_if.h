@@ -24,3 +24,5 @@ void what_if_simulate(const struct cluster *c, const struct what_if_scenario *wh
 /* Returns whether the group would leave `node` by a switchover, because the node could keep running it.
  * Otherwise the move is a failover. */
 bool what_if_is_switchover(const struct cluster *c, uint8_t group, uint8_t node);
+/* Returns whether that switchover cannot be refused, because havend or the database's unit is stopping on `node`. */
+bool what_if_must_switch_over(const struct cluster *c, uint8_t group, uint8_t node);

@@ -111,7 +111,6 @@ const struct maria_flavor maria_flavor = {
         .option_groups = (char *const[4]){"--show", "mysqld", "server", version_group},
         .default_binlog = "binlog",
         .default_event_scheduler = true,
-        .shutdown_file = "#innodb_temp",
         /* Sending a copy releases the locks on the files that it reads, such as ibdata1. */
         .locked_files = (const char *const[]){"ibdata1", "ibtmp1", "#ib_16384_0.dblwr", NULL},
         .may_lose_locks = true,
@@ -162,6 +161,7 @@ const struct data_engine data_engine = {
         .phases = &phases,
         .step_to_shutdown = maria_step_to_shutdown,
         .can_resume = maria_can_resume,
+        .shutdown_file = "#innodb_temp",
         .probe = maria_probe_server,
         .kill_blocking_sessions = mysqld_kill_blocking_sessions,
         .end_client_sessions = mysqld_end_client_sessions,

@@ -52,7 +52,6 @@ struct maria_flavor {
         const char *default_binlog;
         bool default_event_scheduler;
         unsigned bind_list_version; /* The first version that can listen on a list of addresses. */
-        const char *shutdown_file;  /* An entry of the data directory that each clean shutdown modifies. */
         bool needs_own_tmpdir;      /* A starting server deletes the temporary files of other servers. */
         /* The files in the data directory that a running server may have locked; ends with NULL. */
         const char *const *locked_files;

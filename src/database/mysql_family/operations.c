@@ -6,6 +6,7 @@
 #include "database/mysql_family/saved_state.h"
 
 #include "base/path.h"
+#include "base/text.h"
 #include "database/error_text.h"
 #include "database/keep_data.h"
 #include "database/operation.h"
@@ -67,6 +68,21 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
         if (!maria_may_start_program(d))
                 return false;
         return maria_validate_options(d, why) || data_fail(d, "%s", why);
+}
+
+static uint32_t digest_config(struct data_context *d)
+{
+        struct maria_file_options options;
+        char why[DATA_TEXT_SIZE];
+        uint32_t digest = 0;
+
+        if (maria_options_read(&d->settings, &maria_get_engine(d)->config, &options, why) != 0)
+                return text_hash(why);
+        for (size_t i = 0; i < options.count; i++)
+                digest = (digest * 31 + text_hash(options.option[i].name)) * 31 +
+                         text_hash(options.option[i].value);
+        maria_options_free(&options);
+        return digest;
 }
 
 static bool rebuild_begin(struct data_context *d, bool accept_loss)
@@ -199,6 +215,7 @@ const struct data_operations maria_operations = {.get_replay_state = get_replay_
                                                  .check_target = maria_check_target,
                                                  .replay_to_target = maria_replay_to_target,
                                                  .check_restart = check_restart,
+                                                 .digest_config = digest_config,
                                                  .rebuild_begin = rebuild_begin,
                                                  .rebuild_prepare = rebuild_prepare,
                                                  .rebuild_is_done = rebuild_is_done,

@@ -3,7 +3,7 @@
  *
  *   open INODE TIME  The server is running or has crashed. Each start creates the file ibtmp1 anew, and a
  *                    clean shutdown deletes it.
- *   closed TIME      The server has shut down. Each clean shutdown modifies maria_flavor.shutdown_file.
+ *   closed TIME      The server has shut down. Each clean shutdown modifies data_engine.shutdown_file.
  *
  * haven deletes the fingerprint before it starts a server, and when it replaces the data. */
 #include "database/mysql_family/outside_run.h"
@@ -45,7 +45,7 @@ static bool take_fingerprint(const struct data_settings *s, char text[static FIN
                             (unsigned long long)st.stx_ino, (long long)born.tv_sec, born.tv_nsec);
                 return true;
         }
-        if (!stat_data_file(s, maria_flavor.shutdown_file, &st))
+        if (!stat_data_file(s, data_engine.shutdown_file, &st))
                 return false;
         text_format(text, FINGERPRINT_SIZE, "closed %lld.%09u\n", (long long)st.stx_mtime.tv_sec,
                     st.stx_mtime.tv_nsec);
@@ -73,22 +73,12 @@ static bool was_last_shutdown_managed(struct data_context *d)
         struct statx data;
         struct stat log;
 
-        if (m->unclean_shutdown || !stat_data_file(&d->settings, maria_flavor.shutdown_file, &data) ||
+        if (m->unclean_shutdown || !stat_data_file(&d->settings, data_engine.shutdown_file, &data) ||
             stat(m->log_path, &log) == -1)
                 return false;
         return log.st_mtim.tv_sec != data.stx_mtime.tv_sec
                        ? log.st_mtim.tv_sec > data.stx_mtime.tv_sec
                        : log.st_mtim.tv_nsec >= (long)data.stx_mtime.tv_nsec;
-}
-
-/* A restored copy brings its own fingerprint file, so only this fingerprint in memory reveals it. */
-static char after_own_exit[FINGERPRINT_SIZE];
-
-bool maria_has_data_of_last_run(const struct data_settings *s)
-{
-        char now[FINGERPRINT_SIZE];
-
-        return take_fingerprint(s, now) && strcmp(now, after_own_exit) == 0;
 }
 
 static bool has_stopped_server_run_outside(struct data_context *d)
@@ -103,8 +93,6 @@ static bool has_stopped_server_run_outside(struct data_context *d)
         if (data_file_error() != NULL)
                 return false;
         m->last_run.pid = 0;
-        if (has_data && own_server_exited)
-                text_copy(after_own_exit, sizeof(after_own_exit), now);
         if (!has_data || strcmp(saved, now) == 0)
                 return false;
         if (known && !own_server_exited && !(is_open(saved) && !is_open(now) && was_last_shutdown_managed(d)))

@@ -7,5 +7,3 @@
 /* Called at the end of each inspection. After such a run, marks the data (maria_has_run_outside()), and
  * invalidates it unless this node was the last primary (replication rule K7). */
 void maria_detect_outside_run(struct data_context *d);
-/* Returns true if the data is as this process saw it when haven's own server exited. */
-bool maria_has_data_of_last_run(const struct data_settings *s);

@@ -2,7 +2,6 @@
 #include "database/mysql_family/family.h"
 
 #include "database/mysql_family/config/validate.h"
-#include "database/mysql_family/outside_run.h"
 #include "database/operation.h"
 
 #include <string.h>
@@ -177,5 +176,5 @@ enum data_step_result maria_step_to_shutdown(struct data_context *d)
 bool maria_can_resume(struct data_context *d)
 {
         return !maria_get_engine(d)->unclean_shutdown && d->observed.data == DATA_REPLICA_VERIFIED &&
-               !maria_has_run_outside(&d->settings) && maria_has_data_of_last_run(&d->settings);
+               !maria_has_run_outside(&d->settings);
 }

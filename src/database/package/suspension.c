@@ -1,22 +1,69 @@
 /* Stops a server for its unit, and lets a primary return within its epoch (suspension.h). */
 #include "database/package/suspension.h"
 
+#include "base/path.h"
+#include "base/text.h"
 #include "database/package/mounts.h"
 #include "database/package/unit.h"
 #include "database/role.h"
 
+#include <string.h>
+#include <sys/stat.h>
+
 /* A primary that is to stop keeps serving for this long if the cluster does not begin a switchover. A replica may be about
  * to become synchronous. */
 #define SWITCHOVER_WAIT_MS 5000
-/* As in any switchover, the primary first serves until its replicas lag by at most this much (catch_up.h). */
-#define LAG_MAX_S   2
-#define CATCH_UP_MS 60000
+/* A switchover would cancel a long write, so the primary first serves for up to this long. */
+#define LONG_WRITE_WAIT_MS 60000
 
 static struct {
-        uint64_t catch_up_until, serves_until;
+        uint64_t write_deadline, serves_until;
+        bool awaits_write;
         uint64_t start_deadline;
         bool has_failed; /* The suspended primary has failed to start. */
+        /* The result of describe_stopped_data() when the suspended primary exited, or "". */
+        char stopped_data[DATA_SUSPENSION_SIZE];
 } progress;
+
+/* Returns the epoch and the time of the last shutdown, or "". A restored backup or another run changes that time. */
+static const char *describe_stopped_data(const struct data_context *d, char text[static DATA_SUSPENSION_SIZE])
+{
+        char epoch[DATA_EPOCH_TEXT_SIZE];
+        struct stat st;
+
+        text[0] = '\0';
+        if (stat(PATH_FORMAT("%s/%s", d->settings.data, d->engine->shutdown_file), &st) == 0)
+                text_format(text, DATA_SUSPENSION_SIZE, "%s %lld.%09ld",
+                            data_epoch_format(d->persistent.led, epoch), (long long)st.st_mtim.tv_sec,
+                            st.st_mtim.tv_nsec);
+        return text;
+}
+
+static bool is_stopped_data_unchanged(const struct data_context *d)
+{
+        char now[DATA_SUSPENSION_SIZE];
+
+        return progress.stopped_data[0] != '\0' &&
+               strcmp(describe_stopped_data(d, now), progress.stopped_data) == 0;
+}
+
+static void track_stopped_data(const struct data_context *d)
+{
+        bool runs = d->server.pid != 0 || (d->suspension == DATA_SUSPENDING && data_server_is_running(d));
+        bool is_needed = d->suspension != DATA_NOT_SUSPENDED && !runs;
+
+        if (is_needed == (progress.stopped_data[0] != '\0'))
+                return;
+        progress.stopped_data[0] = '\0';
+        data_unit_save_suspension(is_needed ? describe_stopped_data(d, progress.stopped_data) : "");
+}
+
+void data_suspension_load(struct data_context *d)
+{
+        data_unit_read_suspension(progress.stopped_data);
+        if (!d->persistent.left && is_stopped_data_unchanged(d))
+                d->suspension = DATA_SUSPENDED;
+}
 
 static bool is_in_own_epoch(const struct data_context *d)
 {
@@ -33,7 +80,7 @@ static void end_epoch(struct data_context *d, const char *why)
 
 static void update_suspension(struct data_context *d)
 {
-        if (!is_in_own_epoch(d))
+        if (d->has_desired && !is_in_own_epoch(d))
                 d->suspension = DATA_NOT_SUSPENDED;
         if (d->suspension != DATA_SUSPENDED || d->inspection.pid == 0 || d->inspection.unresponsive)
                 return;
@@ -43,15 +90,18 @@ static void update_suspension(struct data_context *d)
                 end_epoch(d, "it was started outside its unit");
 }
 
-static bool awaits_lagging_replica(const struct data_context *d, uint64_t now)
+static bool awaits_long_write(struct data_context *d, uint64_t now)
 {
-        bool lags = false;
+        bool waited = progress.awaits_write;
 
-        for (uint64_t left = d->observed.waits; left != 0; left &= left - 1)
-                lags |= d->observed.replica[__builtin_ctzll(left)].behind_seconds > LAG_MAX_S;
         if (d->hold == DATA_HOLD_NONE)
-                progress.catch_up_until = now + CATCH_UP_MS;
-        return lags && !d->previous.out_of_service && now < progress.catch_up_until;
+                progress.write_deadline = now + LONG_WRITE_WAIT_MS;
+        progress.awaits_write = d->hold != DATA_HOLD_NONE && d->observed.long_write && !d->desired.alone &&
+                                !d->previous.out_of_service && now < progress.write_deadline;
+        if (progress.awaits_write && !waited)
+                data_log_event(d, "the primary keeps serving for up to %d s, until a long write has ended",
+                               LONG_WRITE_WAIT_MS / 1000);
+        return progress.awaits_write;
 }
 
 void data_suspension_inspect(struct data_context *d)
@@ -59,10 +109,11 @@ void data_suspension_inspect(struct data_context *d)
         uint64_t now = data_now_ms();
 
         update_suspension(d);
-        bool leaves = !awaits_lagging_replica(d, now) && d->hold != DATA_HOLD_NONE;
+        track_stopped_data(d);
+        bool leaves = !awaits_long_write(d, now) && d->hold != DATA_HOLD_NONE;
         if (!leaves || d->desired.moving)
                 progress.serves_until = now + SWITCHOVER_WAIT_MS;
-        if (d->suspension != DATA_SUSPENDED || d->hold != DATA_HOLD_NONE) {
+        if (d->suspension != DATA_SUSPENDED || d->hold != DATA_HOLD_NONE || !d->has_desired) {
                 progress.start_deadline = now + d->settings.start_timeout * UINT64_C(1000);
                 progress.has_failed = false;
         }
@@ -96,7 +147,7 @@ static enum data_step_result resume(struct data_context *d)
         if (!data_server_is_running(d)) {
                 if (data_mounts_are_missing(d))
                         return DATA_STEP_FAILED;
-                if (!d->engine->can_resume(d) || data_file_error() != NULL ||
+                if (!is_stopped_data_unchanged(d) || !d->engine->can_resume(d) || data_file_error() != NULL ||
                     data_marker_validate(&d->settings, &d->persistent) != DATA_REPLICA_VERIFIED) {
                         end_epoch(d, "it did not shut down cleanly, or its data has changed");
                         return DATA_STEP_PENDING;
@@ -123,6 +174,7 @@ enum data_step_result data_suspension_step(struct data_context *d)
         if (d->suspension == DATA_NOT_SUSPENDED)
                 return DATA_STEP_NEXT;
         enum data_step_result step = resume(d);
+        track_stopped_data(d);
         progress.has_failed |= step == DATA_STEP_FAILED;
         return step;
 }

@@ -7,6 +7,8 @@
 
 #include "database/engine.h"
 
+/* Continues the suspension that an earlier haven-data has begun, if the data is unchanged. */
+void data_suspension_load(struct data_context *d);
 /* Updates d->suspension and what haven-core learns of it. Called after each inspection. */
 void data_suspension_inspect(struct data_context *d);
 /* Takes one step of a stop or of a suspension. Returns DATA_STEP_NEXT if the server's role applies instead. */

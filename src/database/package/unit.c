@@ -36,9 +36,15 @@ static struct {
         uint64_t requested_at, package_seen_at;
         char start_error
                 [DATA_TEXT_SIZE]; /* Why the last "run" request has led to no working server, or "". */
-        int saved_environment, saved_hold;
+        uint32_t config_digest;   /* Of the files with which a start that haven has ordered began. */
+        int saved_environment, saved_hold, saved_suspension;
         char environment[UNIT_MESSAGE_SIZE];
-} unit = {.control = -1, .listener = -1, .client = -1, .saved_environment = -1, .saved_hold = -1};
+} unit = {.control = -1,
+          .listener = -1,
+          .client = -1,
+          .saved_environment = -1,
+          .saved_hold = -1,
+          .saved_suspension = -1};
 
 static int open_for_user(const char *path, uid_t uid)
 {
@@ -78,6 +84,17 @@ static void release_hold_if_due(struct data_context *d)
         if ((d->hold == DATA_HOLD_PACKAGE && data_now_ms() > unit.package_seen_at + PACKAGE_QUIET_MS) ||
             (d->hold != DATA_HOLD_NONE && d->has_desired && d->desired.goal == DATA_GOAL_DOWN))
                 set_hold(d, DATA_HOLD_NONE);
+}
+
+void data_unit_save_suspension(const char *text)
+{
+        (void)!pwrite(unit.saved_suspension, text, strlen(text) + 1, 0);
+}
+
+void data_unit_read_suspension(char text[static DATA_SUSPENSION_SIZE])
+{
+        memset(text, 0, DATA_SUSPENSION_SIZE);
+        (void)!pread(unit.saved_suspension, text, DATA_SUSPENSION_SIZE - 1, 0);
 }
 
 void data_unit_load_environment(void)
@@ -122,6 +139,7 @@ int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid)
         (void)!chown(UNIT_PATH(unit.resource, "socket"), uid, (gid_t)-1);
         unit.saved_environment = open_for_user(UNIT_PATH(unit.resource, "environment"), uid);
         unit.saved_hold = open_for_user(UNIT_PATH(unit.resource, "hold"), uid);
+        unit.saved_suspension = open_for_user(UNIT_PATH(unit.resource, "suspension"), uid);
         return unit.listener;
 }
 
@@ -242,6 +260,8 @@ bool data_unit_accept(struct data_context *d)
                 unit.has_run = true;
                 unit.start_error[0] = '\0';
                 set_environment(text + head, n > head ? (size_t)(n - head) : 0);
+                if (unit.ordered_at != 0)
+                        unit.config_digest = d->engine->operations->digest_config(d);
                 (void)send(unit.control, &(char){UNIT_RECORD_CGROUP}, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
                 break;
         case DATA_UNIT_READY: break;
@@ -262,6 +282,21 @@ static void refuse_start_if_impossible(struct data_context *d)
                 refuse(d, "haven does not start the server: ", d->observed.text);
 }
 
+/* systemd merges a start into a running one. An administrator who has just corrected the configuration would thus get
+ * the result of haven's attempt with the old files. Returns true while that attempt is being repeated in the same job. */
+static bool repeat_outdated_start(struct data_context *d)
+{
+        if (unit.restarts)
+                return data_now_ms() < unit.expected_until;
+        if (unit.ordered_at == 0 || d->hold != DATA_HOLD_NONE ||
+            d->engine->operations->digest_config(d) == unit.config_digest)
+                return false;
+        unit.restarts = true;
+        unit.has_run = false;
+        unit.expected_until = data_now_ms() + SLOW_START_MS;
+        return send(unit.control, &(char){UNIT_REPEAT_START}, 1, MSG_NOSIGNAL | MSG_DONTWAIT) == 1;
+}
+
 static void report_readiness(struct data_context *d)
 {
         bool answers = d->inspection.pid != 0 && (!d->inspection.unresponsive || d->inspection.refuses);
@@ -269,11 +304,11 @@ static void report_readiness(struct data_context *d)
                 d->desired.goal == DATA_GOAL_PRIMARY && d->observed.role == DATA_ROLE_REPLICA &&
                 data_now_ms() < unit.requested_at + d->settings.start_timeout * UINT64_C(1000);
 
-        if (!data_server_is_running(d))
+        if (data_server_is_running(d) && answers && !awaits_promotion)
+                answer(d, "", 1);
+        else if (!data_server_is_running(d) && !repeat_outdated_start(d))
                 refuse(d, "the server is not running: ",
                        unit.start_error[0] ? unit.start_error : d->observed.text);
-        else if (answers && !awaits_promotion)
-                answer(d, "", 1);
 }
 
 void data_unit_respond(struct data_context *d)

@@ -4,6 +4,8 @@
 
 #include "database/engine.h"
 
+#define DATA_SUSPENSION_SIZE 64
+
 /* Must be called before root privileges are dropped. Returns a descriptor to poll for data_unit_accept(), or -1. */
 int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid);
 /* Reads the environment of the unit's last start. Must be called without root privileges. */
@@ -12,6 +14,10 @@ void data_unit_load_environment(void);
 void data_unit_adopt(struct data_context *d);
 
 const char *data_unit_name(void);
+
+/* Keep the record of a suspended primary (suspension.h) for the next haven-data, until the node boots. */
+void data_unit_save_suspension(const char *text);
+void data_unit_read_suspension(char text[static DATA_SUSPENSION_SIZE]);
 
 /* Sets d->unit_request and d->hold, and returns true if the unit has sent a request. */
 bool data_unit_accept(struct data_context *d);

@@ -6,6 +6,9 @@
 #include "database/postgresql/replication/history_check.h"
 #include "database/postgresql/replication/recovery_target.h"
 
+#include "base/cleanup.h"
+#include "base/text.h"
+
 #include <string.h>
 
 /* The processes of a server do not notice a new primary_conninfo at the same moment, so a position counts as
@@ -133,6 +136,18 @@ static bool check_restart(struct data_context *d, bool *ret_lowers_limits)
         return true;
 }
 
+static uint32_t digest_config(struct data_context *d)
+{
+        struct pg_conf conf = {0};
+        char path[PG_PATH_SIZE];
+        auto_free char *rules = pg_conf_load_text(pg_hba_path(d, path));
+
+        pg_conf_read(&conf, pg_get_engine(d)->install.config, d->settings.data);
+        uint32_t digest = conf.digest * 31 + text_hash(rules != NULL ? rules : "");
+        pg_conf_free(&conf);
+        return digest;
+}
+
 const struct data_operations pg_operations = {.get_replay_state = get_replay_state,
                                               .is_settled = is_settled,
                                               .pause = pause_replay,
@@ -140,6 +155,7 @@ const struct data_operations pg_operations = {.get_replay_state = get_replay_sta
                                               .check_target = pg_check_target,
                                               .replay_to_target = pg_replay_to_target,
                                               .check_restart = check_restart,
+                                              .digest_config = digest_config,
                                               .rebuild_begin = pg_rebuild_begin,
                                               .rebuild_prepare = pg_rebuild_prepare,
                                               .rebuild_is_done = pg_rebuild_is_done,

@@ -572,5 +572,6 @@ const struct data_engine data_engine = {.log_directory = "pg_wal",
                                         .end_client_sessions = pg_end_client_sessions,
                                         .step_to_shutdown = step_to_shutdown,
                                         .can_resume = pg_can_resume,
+                                        .shutdown_file = "global/pg_control",
                                         .operations = &pg_operations,
                                         .check_config = pg_check_config};

@@ -205,6 +205,10 @@ int unit_control(const struct unit_server *server)
                         record_cgroup(&d);
                         continue;
                 }
+                if (order == UNIT_REPEAT_START) {
+                        (void)SYSTEMCTL("restart", "--no-block", "--job-mode=ignore-dependencies", d.unit);
+                        continue;
+                }
                 (void)child_wait(starter);
                 starter = child_fork(start_unit_and_answer, &d);
                 if (starter < 0)

@@ -30,8 +30,8 @@
 /* The only variable that haven-unit-env sets: a descriptor from which the others can be read, each with its NUL. */
 #define UNIT_ENVIRONMENT_FD "HAVEN_ENVIRONMENT_FD"
 
-/* haven-data has a "socket". For its successor, it keeps the unit's "environment", and the name of an enum data_hold in
- * "hold". "cgroup" links to the unit's. */
+/* haven-data has a "socket". For its successor, it keeps the unit's "environment", the name of an enum data_hold in
+ * "hold", and the record of a "suspension". "cgroup" links to the unit's. */
 #define UNIT_PATH(name, kind)        PATH_FORMAT(UNIT_DIRECTORY "/%s." kind, name)
 #define UNIT_CGROUP(group, resource) PATH_FORMAT(UNIT_DIRECTORY "/%s.%s.cgroup", group, resource)
 
@@ -40,4 +40,5 @@ enum unit_order {
         UNIT_DECLINE, /* The server is not the one that the package's unit runs. */
         UNIT_START,   /* The answer is an error message, or "". */
         UNIT_RECORD_CGROUP, /* The unit is starting. There is no answer. */
+        UNIT_REPEAT_START,  /* Begin the running start again, without ending its job. There is no answer. */
 };

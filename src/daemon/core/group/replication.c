@@ -64,7 +64,7 @@ static struct replica_placement get_replica_placement(const struct core *core, u
                 struct replica_report source = cluster_replica_report(core->cluster, group, a->from);
                 p.switchover = a->epoch;
                 p.is_dropped = source.requested && !(source.requested & 1ULL << core->self);
-                p.primary_is_leaving = core_node_state(core, a->from, instant_now()) == NODE_LEAVING;
+                p.primary_is_leaving = what_if_must_switch_over(core->cluster, group, a->from);
         }
         if (!epoch_is_none(p.switchover) || (view && view->unresponsive))
                 p.has_alternative = has_failover_target(core, group);
@@ -99,6 +99,21 @@ static bool awaits_restart_for_upgrade(const struct core *core, int group,
                !core_problems_find(core, &problem_data_replay_paused, core->config->group[group].name, NULL);
 }
 
+/* The new obstacle is set before the old one ends, so that the node never seems eligible between them. */
+static void update_unit_obstacles(struct core *core, int group, const struct data_observed_state *is)
+{
+        bool stopping = is->out_of_service && is->role == DATA_ROLE_PRIMARY && !is->suspended;
+        const char *text = stopping ? "the database server's unit is being stopped"
+                           : is->out_of_service
+                                   ? "the database server's unit was stopped, and has not started again"
+                                   : "the database server is no longer stopped";
+
+        if (stopping)
+                core_set_obstacle(core, group, OBSTACLE_DATABASE_STOPPING, true, text);
+        core_set_obstacle(core, group, OBSTACLE_DATABASE_STOPPED, is->out_of_service && !stopping, text);
+        core_set_obstacle(core, group, OBSTACLE_DATABASE_STOPPING, stopping, text);
+}
+
 void core_replication_on_report(struct core *core, int group)
 {
         static const enum replica_data_state states[DATA_REPLICA_STATE_COUNT] = {
@@ -123,10 +138,7 @@ void core_replication_on_report(struct core *core, int group)
         core_set_obstacle(core, group, OBSTACLE_DISK_FULL, v->status.full,
                           v->status.full ? "the database disk is full"
                                          : "the database disk has free space again");
-        core_set_obstacle(core, group, OBSTACLE_DATABASE_STOPPED, v->status.out_of_service,
-                          v->status.out_of_service
-                                  ? "the database server's unit was stopped, and has not started again"
-                                  : "the database server is no longer stopped");
+        update_unit_obstacles(core, group, &v->status);
         bool upgraded = awaits_restart_for_upgrade(core, group, &v->status);
         core_set_obstacle(core, group, OBSTACLE_UPGRADED, upgraded,
                           upgraded ? "the database server needs a restart after a package upgrade"

@@ -338,7 +338,8 @@ static void report_state_from_helper_status(struct database_resource *db)
 {
         struct resource *r = &db->r;
         const struct data_observed_state *is = &db->view.status;
-        bool leads = is->role == DATA_ROLE_PRIMARY && epoch_equal(is->epoch, resource_epoch(r));
+        bool leads =
+                (is->role == DATA_ROLE_PRIMARY || is->suspended) && epoch_equal(is->epoch, resource_epoch(r));
 
         if (r->state == RESOURCE_STOPPING && has_stopped(db))
                 resource_report(r, RESOURCE_EV_STOPPED, "%s", is->text);

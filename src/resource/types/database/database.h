@@ -33,7 +33,7 @@ struct replica_placement {
         /* True if the group could run on another node without any restriction. This is computed only during a
          * switchover to this node or while the local server is unresponsive, and is false at other times. */
         bool has_alternative;
-        bool primary_is_leaving; /* havend is shutting down on the source of `switchover`. */
+        bool primary_is_leaving; /* havend or the server's unit is stopping on the source of `switchover`. */
         bool is_dropped; /* The source of `switchover` asks to remove this replica from the synchronous set. */
 };
 

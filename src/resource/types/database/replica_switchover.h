@@ -4,7 +4,7 @@
  * changes without much lag, and the replica has a copy of each failover slot. If the replica does not catch up in time, the target node declines the group
  * (rule 16), which cancels the switchover. Until the replica has caught up, a failover then chooses this node
  * only if no better node is available. The exception is a group that no other node can run: its switchover
- * continues although the replica is lagging, but waits for the slots until the primary's node shuts down. A replica
+ * continues although the replica is lagging, but waits for the slots unless the primary is being stopped. A replica
  * that has stopped replicating declines even then. */
 #pragma once
 

@@ -137,17 +137,71 @@ def test_stopped_primary_gives_way_to_a_replica_that_has_just_crashed(lab, serve
     s.check()
 
 
+def assert_stop_waits(s):
+    s.sh("alpha", "systemctl stop --no-block UNIT")
+    quiet_for(7)
+    s.writer.wait_commit()
+    assert s.c.machine("alpha").holds(s.c.address) and s.servers("alpha")
+
+
 def test_stopped_primary_serves_until_its_replica_has_caught_up(lab, servers):
     s = Site(lab, servers, "postgresql")
     s.c.haven("database", "pause", GROUP, "beta")
     wait_for(lambda: s.sh("alpha", """psql -U postgres -Atc "select replay_lag > '4s' from pg_stat_replication" """) == "t", 60, "lag", 0.5)
-    s.sh("alpha", "systemctl stop --no-block UNIT")
-    quiet_for(7)
-    s.writer.wait_commit()
-    assert s.roles()[0] == "alpha"
+    assert_stop_waits(s)
+    assert "the replica has caught up" in s.sh("beta", "haven status")
     s.c.haven("database", "resume", GROUP, "beta")
     s.c.wait_group(GROUP, "beta")
     s.sh("alpha", "systemctl start UNIT")
+    s.check()
+
+
+def test_stopped_primary_serves_until_a_long_write_has_ended(lab, servers):
+    s = Site(lab, servers, "mariadb")
+    s.sh("alpha", """mariadb shop -e 'create table big (n int primary key)'
+        systemd-run mariadb shop -e "begin; insert into big select seq from seq_1_to_150000;
+            do get_lock('inserted', 0), sleep(600); commit" """)
+    holder = """mariadb -Ne "select is_used_lock('inserted')" """
+    wait_for(lambda: s.sh("alpha", holder) != "NULL", 60, "the rows are written", 0.3)
+    wait_for(lambda: "a long write" in s.sh("alpha", "haven standby alpha --dry-run", check=False), 60, "haven sees the write", 0.3)
+    assert_stop_waits(s)
+    s.sh("alpha", "mariadb -e 'kill %s'" % s.sh("alpha", holder))
+    s.c.wait_group(GROUP, "beta")
+    s.sh("alpha", "systemctl start UNIT")
+    s.check()
+
+
+@every_engine
+def test_primary_stopped_in_maintenance_returns_after_a_restart_of_havend(lab, servers, engine):
+    s = Site(lab, servers, engine)
+    s.c.haven("maintenance", "on")
+    s.sh("alpha", "systemctl stop UNIT")
+    assert re.fullmatch(r"\d+\.\d+ \d+\.\d{9}", s.sh("alpha", "tr -d '\\0' </run/haven-unit/%s.main.suspension" % GROUP))
+    s.sh("alpha", "haven restart")
+    health.wait_problem(s.c, "data-server-failing", node="alpha")
+    s.sh("alpha", "systemctl start UNIT")
+    s.writer.wait_commit()
+    s.c.haven("maintenance", "off")
+    s.check()
+    assert s.roles()[0] == "alpha" and not s.writer.has_met_read_only_server()
+
+
+@debian_engines
+def test_start_after_a_correction_does_not_fail_with_an_earlier_attempt(lab, servers, engine):
+    """The server of haven's attempt has read the old configuration, and is held until the administrator has joined that job."""
+    s = Site(lab, servers, engine)
+    s.c.server["beta"].write("etc/systemd/system/%s.d/zzz.conf" % s.unit, """[Service]
+ExecStartPost=
+ExecStartPost=+/bin/sh -c "touch /run/attempt; while test -e /run/held; do sleep 0.1; done"
+%s
+""" % s.sh("beta", "grep '^ExecStartPost=.' " + s.drop_in))
+    s.sh("beta", "systemctl daemon-reload")
+    s.configure("beta", FAILS_LATE[engine])
+    assert not succeeds(s, "beta", "systemctl restart UNIT")
+    s.sh("beta", "touch /run/held; rm /run/attempt")
+    wait_for(lambda: succeeds(s, "beta", "test -e /run/attempt -a $(systemctl show -P MainPID UNIT) = 0"), 60, "an attempt has failed", 0.2)
+    s.configure("beta", "")
+    s.sh("beta", "(sleep 1; rm /run/held) & systemctl start UNIT")
     s.check()
 
 
