@@ -93,9 +93,9 @@ def test_redis_that_has_not_copied_its_successor_waits_for_it(start):
     c.lab.silence(c.machine(second))
     wait_for(lambda: c[first].haven("confirm-off", second, "--yes", check=False).returncode == 0, 60, "the node is confirmed off")
     wait_for_refusal(c, first)
-    c[second].sh("nft delete element inet lab cut { 6379 }")
     c.lab.heal()
     c.wait_group("db", second, timeout=120)
+    c[second].sh("nft delete element inet lab cut { 6379 }")
     wait_for(lambda: [redis(c[name], "dbsize") for name in PAIR] == ["100"] * 2, 60, "both instances have the keys", 0.5)
 
 

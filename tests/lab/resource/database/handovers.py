@@ -3,8 +3,7 @@ from lab import now
 
 
 def hand_role_back_and_forth(c, writer, synchronous, third):
-    """alpha is the primary. A replica that is removed from the synchronous set is logged just before its successor, in the same
-    version of the replicated state, so only the status shows whether the set was ever without a replica."""
+    """alpha is the primary. Its status is read without a pause, because a gap could be short."""
     def wait_replaced(by, began):
         def has_role(status):
             counting = [copy["node"] for copy in status["groups"][0]["copies"] if copy["counts"]]
