@@ -396,8 +396,9 @@ unchanged.
 	*--force* overwrites the state, unless havend is using it. A database's files stay, but are treated as at the *First start* in
 	*haven-databases*(5).
 
-*setup* _NODE_ [_UNIT_...] [_OPTION_...]
-	Turns this running server into a pair. See *haven-setup*(8).
+*setup* _NODE_ [_UNIT_...] [*--witness*] [*--print*|*--config* _FILE_] [*--drill*] [*--yes*]
+	Turns this running server into a pair. *--address*, *--own-address*, *--node-address*, *--witness-address*, *--name*, *--check*,
+	*--mail* and *--mail-server* answer its questions in advance. See *haven-setup*(8).
 
 *invite* [*--within* _DURATION_] [*-n*|*--node* _NODE_]
 	Prints a *haven join* command with a one-time token, and waits for a new server to run it, for at most _DURATION_ (default: ten minutes;

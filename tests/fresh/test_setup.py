@@ -125,10 +125,12 @@ def test_failed_and_killed_set_ups(debian):
         begin(site).kill_after(step)
         site.web1.sh("flock /run/haven-setup.lock true")  # The switch continues without the command.
         check_way_back(site, before)
-    for step in STEPS:
+    for step in STEPS[:-2] + STEPS[-1:]:  # The switch has ended meanwhile, and is not repeated.
         print("repeating the set-up after: " + step)
         begin(site).kill_after(step)
         site.wait_served()
+    assert {"haven.conf", "prepared", "node-joined", "witness-joined", "switched", "admitted"} <= set(
+        site.web1.sh("ls /var/lib/haven/setup").stdout.split())
     assert begin(site).finish().returncode == 0
     site.web1.sh("haven move web web2")
     site.wait_served()

@@ -30,7 +30,7 @@ NOT_SANITIZED = [
     "lab/cluster/test_containers.py::test_cap_ipc_lock_lifts_a_finite_limit"]
 INSTALLATION = ["fresh/test_install.py", "fresh/test_package.py", "fresh/test_frozen_unit.py"]
 UNMODIFIED = ["fresh/test_unmodified.py", "fresh/test_databases.py", "fresh/test_tutorials.py", "fresh/test_upgrades.py",
-              "fresh/test_copied_units.py"]
+              "fresh/test_copied_units.py", "fresh/test_setup.py"]
 YEAR = "fresh/test_year.py"
 WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
 PLUGIN = ["-p", "runner.plugin"]

@@ -1,6 +1,7 @@
 /* The steps before and after the switch (handover.h). */
 #include "tools/cli/setup/handover.h"
 
+#include "base/child/process.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
@@ -162,6 +163,16 @@ static bool run_once(const struct handover *h, const char *name, bool (*step)(co
         return access(MARKER(name), F_OK) == 0 || (step(h) && write_file(MARKER(name), ""));
 }
 
+/* A process in its own session completes these steps even if the command is interrupted or killed. */
+static int switch_in_own_session(const void *h)
+{
+        setsid();
+        bool good = run_once(h, "switched", handover_switch) && run_once(h, "admitted", admit_peer);
+
+        fflush(stdout);
+        return !good;
+}
+
 bool handover_run(const struct handover *h)
 {
         /* A boot removes the own address, unless havend has been enabled. */
@@ -171,9 +182,8 @@ bool handover_run(const struct handover *h)
         /* The user's session can end when the address changes hands. */
         signal(SIGHUP, SIG_IGN);
         signal(SIGPIPE, SIG_IGN);
-        if (!start_havend(h) || !run_once(h, "switched", handover_switch) ||
-            !run_once(h, "admitted", admit_peer) || !run_once(h, "copied", copy_data) ||
-            !run_haven("apply", HANDOVER_PLAN))
+        if (!start_havend(h) || child_wait(child_fork(switch_in_own_session, h)) != 0 ||
+            !run_once(h, "copied", copy_data) || !run_haven("apply", HANDOVER_PLAN))
                 return false;
         /* Without the plan, the markers have no meaning. */
         unlink(HANDOVER_PLAN);

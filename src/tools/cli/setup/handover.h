@@ -1,4 +1,4 @@
-/* The handover of a running server to haven. docs/internals/setup.md explains the steps.
+/* The handover of a running server to haven. haven-setup(8) lists the steps.
  *
  * Each step can be repeated, and HANDOVER_DIRECTORY holds all that a repeated command must know: the accepted
  * configuration, and an empty file for each step whose result cannot be observed. */

@@ -2,15 +2,12 @@
 #include "tools/cli/setup/handover.h"
 
 #include "api/view.h"
-#include "base/child/process.h"
 #include "base/cleanup.h"
 #include "config/resource_type.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/setup/network.h"
 #include "tools/cli/teardown/teardown.h"
 #include "tools/cli/tools.h"
-
-#include <unistd.h>
 
 static bool has_database(const struct config *c)
 {
@@ -72,24 +69,15 @@ static void go_back(const struct handover *h)
                 self);
 }
 
-static int switch_or_go_back(const void *handover)
+bool handover_switch(const struct handover *h)
 {
-        const struct handover *h = handover;
-
-        setsid();
         bool good = handover_wait_for_cluster(h);
+
         if (good)
                 printf("handing the services over to haven\n");
         fflush(stdout);
         good = good && start_groups(h) && handover_wait_for_service(h);
         if (!good)
                 go_back(h);
-        fflush(stdout);
-        return !good;
-}
-
-/* A process in its own session completes the switch even if the command is interrupted or killed. */
-bool handover_switch(const struct handover *h)
-{
-        return child_wait(child_fork(switch_or_go_back, h)) == 0;
+        return good;
 }
