@@ -217,7 +217,9 @@ static bool check_installed_config(struct install_context *install)
 {
         fflush(stdout);
         return (install->is_setup ? TOOL_RUN(PATH_FORMAT("/proc/%d/exe", (int)getpid()), "check")
-                                  : command_check(command_find("check"), &(struct arguments){.socket = PATH_RUN_DEFAULT "/" PATH_SOCKET}) == CLI_OK) ||
+                                  : command_check(command_find("check"),
+                                                  &(struct arguments){.socket = PATH_RUN_DEFAULT
+                                                                      "/" PATH_SOCKET}) == CLI_OK) ||
                set_install_error(
                        install,
                        "'haven check' failed with the received configuration; fix the problems listed above, then run 'haven invite' and 'haven join' again");

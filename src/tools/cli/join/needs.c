@@ -190,7 +190,8 @@ static void add_resource(struct collector *c, const struct config_group *g, cons
         for (char *const *path = config_volume_paths(r); *path; path++)
                 add_replicated_path(c, *path, true);
         if (r->kind == RESOURCE_MIRROR || r->kind == RESOURCE_FILESYSTEM)
-                add_replicated_path(c, r->name, r->kind == RESOURCE_FILESYSTEM || config_group_has_compose(g));
+                add_replicated_path(c, r->name,
+                                    r->kind == RESOURCE_FILESYSTEM || config_group_has_compose(g));
         if (resource_kind_is_database(r->kind)) {
                 add_replicated_path(c, r->database.data, false);
                 if (r->database.config_file[0])
@@ -252,7 +253,8 @@ static bool add_inventory(struct collector *c, json_t *programs)
 static bool add_package_of(struct collector *c, const char *path)
 {
         const char *in_usr = text_skip_prefix(path, "/usr");
-        auto_free char *owner = TOOL_READ("dpkg-query", "--search", in_usr ? in_usr : path, PATH_FORMAT("/usr%s", in_usr ? in_usr : path));
+        auto_free char *owner = TOOL_READ("dpkg-query", "--search", in_usr ? in_usr : path,
+                                          PATH_FORMAT("/usr%s", in_usr ? in_usr : path));
 
         owner[strcspn(owner, ":, ")] = '\0';
         if (owner[0] && !TEXT_IS_ONE_OF(owner, "diversion", "local"))
@@ -263,11 +265,12 @@ static bool add_package_of(struct collector *c, const char *path)
 /* The inventory knows only the files of a service, and only those in /etc. */
 static void add_unit(struct collector *c, json_t *programs, const char *unit)
 {
-        json_auto_t *properties = tool_show_unit(unit, "FragmentPath,SourcePath,DropInPaths"), *files = json_object();
+        json_auto_t *properties = tool_show_unit(unit, "FragmentPath,SourcePath,DropInPaths"),
+                    *files = json_object();
 
-        SET_FOREACH(properties, name)
+        SET_FOREACH (properties, name)
                 set_add_words(files, json_get_string(properties, name));
-        SET_FOREACH(files, path)
+        SET_FOREACH (files, path)
                 if (!add_package_of(c, path) || path_is_within(path, "/etc"))
                         add_root(c, path);
         json_array_append_new(programs, json_pack("{s:s+, s:s}", "object", "service ", unit, "unit", unit));

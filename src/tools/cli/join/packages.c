@@ -25,7 +25,9 @@
 #define PACKAGE_LOG "/var/log/haven-packages.log"
 /* With SYSTEMD_OFFLINE, systemctl starts nothing. Unlike a policy-rc.d, the variable cannot outlast an interruption. The
  * output goes to a file, because a broken pipe would end the installation in the middle of a package. */
-#define PACKAGE_COMMAND "SYSTEMD_OFFLINE=1", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "sh", "-c", "exec \"$@\" </dev/null >>\"$0\" 2>&1", PACKAGE_LOG
+#define PACKAGE_COMMAND                                                                                      \
+        "SYSTEMD_OFFLINE=1", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_SUSPEND=1", "sh", "-c",          \
+                "exec \"$@\" </dev/null >>\"$0\" 2>&1", PACKAGE_LOG
 
 static bool has_apt(void)
 {
@@ -110,9 +112,9 @@ static json_t *list_available(const json_t *packages)
 
 static bool run_installation(const json_t *names)
 {
-        return tool_run_visibly(TOOL_ARGV(PACKAGE_COMMAND, "apt-get", "install", "--yes", "--no-remove", "--no-install-recommends",
-                                          "-o", "DPkg::Lock::Timeout=600", "-o", "Dpkg::Use-Pty=0", "-o",
-                                          "Dpkg::Options::=--force-confold", "--"),
+        return tool_run_visibly(TOOL_ARGV(PACKAGE_COMMAND, "apt-get", "install", "--yes", "--no-remove",
+                                          "--no-install-recommends", "-o", "DPkg::Lock::Timeout=600", "-o",
+                                          "Dpkg::Use-Pty=0", "-o", "Dpkg::Options::=--force-confold", "--"),
                                 names);
 }
 
@@ -122,7 +124,9 @@ bool join_install_packages(const json_t *missing, json_t *unavailable)
 
         if (json_object_size(missing) == 0)
                 return true;
-        printf("installing %s; the log is " PACKAGE_LOG "\n", json_object_size(missing) == 1 ? json_object_iter_key(json_object_iter((json_t *)missing)) : "the packages");
+        printf("installing %s; the log is " PACKAGE_LOG "\n",
+               json_object_size(missing) == 1 ? json_object_iter_key(json_object_iter((json_t *)missing))
+                                              : "the packages");
         if (has_apt()) { /* Neither failure needs to prevent the installation. */
                 (void)tool_run_visibly(
                         TOOL_ARGV(PACKAGE_COMMAND, "dpkg", "--configure", "--force-confold", "--pending"),

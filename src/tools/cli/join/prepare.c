@@ -55,7 +55,7 @@ static json_t *list_missing_locales(const struct preparation *p)
         json_auto_t *present = join_list_locales();
         json_t *missing = json_object();
 
-        SET_FOREACH(NEED(p, "locales"), locale)
+        SET_FOREACH (NEED(p, "locales"), locale)
                 if (!json_object_get(present, locale))
                         set_add(missing, locale);
         return missing;
@@ -63,8 +63,8 @@ static json_t *list_missing_locales(const struct preparation *p)
 
 static void print_plan(const struct preparation *p)
 {
-        json_auto_t *accounts = json_object(), *moved = json_object(), *locales = list_missing_locales(p), *packages = json_object(),
-                    *configuration = json_object(), *programs = json_object(),
+        json_auto_t *accounts = json_object(), *moved = json_object(), *locales = list_missing_locales(p),
+                    *packages = json_object(), *configuration = json_object(), *programs = json_object(),
                     *units = list_competing_units(p->config);
 
         join_compare_accounts(NEED(p, "accounts"), accounts, moved);
@@ -190,9 +190,11 @@ static bool provide_needs(const struct preparation *p)
             !generate_locales(p) || !copy_files(p) || !firewall_open_ports(p->config))
                 return false;
         start_used_units(p);
-        if (json_get_string(p->needs, "time_zone")[0] && !json_has_string(p->needs, "time_zone", join_describe_time_zone()))
-                set_add(p->notes, PATH_FORMAT("%s has another time zone; run 'timedatectl set-timezone %s' here", p->inviter,
-                                              json_get_string(p->needs, "time_zone")));
+        if (json_get_string(p->needs, "time_zone")[0] &&
+            !json_has_string(p->needs, "time_zone", join_describe_time_zone()))
+                set_add(p->notes,
+                        PATH_FORMAT("%s has another time zone; run 'timedatectl set-timezone %s' here",
+                                    p->inviter, json_get_string(p->needs, "time_zone")));
         json_object_clear(record);
         json_object_set(record, "units", NEED(p, "former"));
         return former_save(record);

@@ -89,9 +89,11 @@ static bool release_projects(const json_t *plan)
         bool good = true;
 
         (void)path_find_program("haven-compose", helper);
-        SET_FOREACH(projects, name)
+        SET_FOREACH (projects, name)
                 good = (json_get_bool(plan, "is_leaving") ? TOOL_RUN(helper, "discard", name)
-                                                          : tool_run(TOOL_ARGV(helper, "release", name), json_object_get(projects, name))) && good;
+                                                          : tool_run(TOOL_ARGV(helper, "release", name),
+                                                                     json_object_get(projects, name))) &&
+                       good;
         return good;
 }
 

@@ -51,7 +51,8 @@ static void plan_resource(json_t *plan, const struct config_group *g, const stru
                           json_t *ending)
 {
         const char *name = PATH_FORMAT("%s.%s", g->name, r->name), *type = config_resource_type_name(r->kind);
-        bool continues = r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_MIRROR || r->kind == RESOURCE_VOLUME || r->kind == RESOURCE_COMPOSE;
+        bool continues = r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_MIRROR ||
+                         r->kind == RESOURCE_VOLUME || r->kind == RESOURCE_COMPOSE;
         char ip[IP_TEXT_SIZE];
 
         if (resource_kind_is_database(r->kind)) {
@@ -85,8 +86,8 @@ static void plan_resource(json_t *plan, const struct config_group *g, const stru
 /* Returns NULL if a resource has data that only haven can provide. */
 static json_t *make_plan(const struct config *c, const json_t *record, json_t *ending)
 {
-        json_auto_t *plan = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:o}", "databases", "projects", "volumes", "mirrors",
-                                      "addresses", "units", plan_units(c, record));
+        json_auto_t *plan = json_pack("{s:{}, s:{}, s:{}, s:{}, s:{}, s:o}", "databases", "projects",
+                                      "volumes", "mirrors", "addresses", "units", plan_units(c, record));
 
         if (c)
                 json_object_set_new(plan, "key", json_string(c->key_path));
@@ -109,7 +110,7 @@ static bool confirm_plan(const struct request *request, const json_t *plan, cons
 {
         json_auto_t *running = former_select_units(json_object_get(plan, "units"), "running");
 
-        SET_FOREACH(json_object_get(plan, "projects"), name)
+        SET_FOREACH (json_object_get(plan, "projects"), name)
                 set_add(running, PATH_FORMAT("compose project %s", name));
         puts("The cluster ends, and this server keeps the current data. Clients are interrupted briefly.");
         set_print("  continue here without haven:", running);
