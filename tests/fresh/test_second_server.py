@@ -11,12 +11,13 @@ from virtual import UserModeMachine
 NETWORK = "cat /etc/network/interfaces /etc/hosts /etc/resolv.conf; ip -o -4 address"
 UNITS = """systemctl list-unit-files --no-legend --state=enabled | grep -v haven
         systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 | grep -v '^user'"""
-# Stands before a tool in the search path, and kills haven when one run of it is about to make change number /run/kill-at.
+# Stands before a tool in the search path, and kills haven the first time that it is about to make each change.
 SABOTEUR = r"""#!/bin/sh
-case "$1" in show|is-*|list-*|-o) ;; *)
-    if grep -qsaE 'join|teardown' /proc/$PPID/cmdline; then
-        echo "$0 $*" >>/run/changes.$PPID
-        [ $(wc -l </run/changes.$PPID) != $(cat /run/kill-at) ] || { kill -KILL $PPID; exit 1; }
+case "$1" in show|is-*|list-*|-o|--json) ;; *)
+    if [ $(cat /proc/$PPID/comm) = haven ] && ! grep -qsxF -- "$0 $*" /run/changes; then
+        echo "$0 $*" >>/run/changes
+        kill -KILL $PPID
+        exit 1
     fi
 esac
 PATH=/usr/sbin:/usr/bin exec ${0##*/} "$@"
@@ -44,9 +45,9 @@ def repeat_with_kills(machine, command, tools):
     machine.write("/usr/local/sbin/saboteur", SABOTEUR)
     machine.sh("cd /usr/local/sbin; chmod +x saboteur; for tool in %s; do ln -s saboteur $tool; done" % tools)
     for kills in range(100):
-        done = machine.sh("echo %d >/run/kill-at; %s 2>&1; exit" % (kills + 1, command), check=False, timeout=pairing.PATIENCE)
+        done = machine.sh(command + " 2>&1; exit", check=False, timeout=pairing.PATIENCE)
         if done.returncode != 137:
-            machine.sh("cd /usr/local/sbin; rm " + tools)
+            machine.sh("cd /usr/local/sbin; rm /run/changes " + tools)
             print("killed %d times: %s" % (kills, done.stdout))
             assert done.returncode == 0 and kills >= 5
             return done.stdout
@@ -71,8 +72,11 @@ def describe_database(site, machine):
 def test_join_lists_asks_and_survives_kills(debian):
     site = Notes(debian)
     web1, web2 = site.web1, site.web2
-    web1.sh("echo first >/opt/notes/theme")
-    web2.sh("mkdir /opt/notes; echo second >/opt/notes/theme; useradd --system --uid %s squatter" % web1.sh("id -u notes").stdout.strip())
+    web1.write("/etc/systemd/system/notes.service.d/prepare.conf",
+               "[Service]\nExecStartPre=/usr/local/bin/prepare\nExecStartPre=/usr/local/bin/announce\n")
+    web1.sh("for name in prepare announce; do echo '#!/bin/sh' | install /dev/stdin /usr/local/bin/$name; done; systemctl daemon-reload")
+    web2.sh("printf '#!/bin/sh\\n# own\\n' | install /dev/stdin /usr/local/bin/announce")
+    web2.sh("useradd --system --uid %s squatter" % web1.sh("id -u notes").stdout.strip())
     network, accounts = web2.sh(NETWORK).stdout, web2.sh("cat /etc/passwd").stdout
     session = begin(site)
     join = wait_for_invitation(session)
@@ -80,7 +84,7 @@ def test_join_lists_asks_and_survives_kills(debian):
     refused = web2.sh(join, check=False)
     print(refused.stdout)
     assert refused.returncode == 1 and "--yes" in refused.stdout
-    assert all(need in refused.stdout for need in ("user notes", "python3-psycopg2", "/etc/notes", "/etc/postgresql/", "/opt/notes"))
+    assert all(need in refused.stdout for need in ("user notes", "python3-psycopg2", "/etc/notes", "/etc/postgresql", "/usr/local/bin/prepare"))
     assert web2.sh("echo n | script -qec '%s' /dev/null" % join, check=False).returncode == 1
     assert web2.sh("cat /etc/passwd").stdout == accounts
     web2.sh("test ! -e /etc/haven/haven.conf; test ! -e /etc/notes")
@@ -92,10 +96,11 @@ def test_join_lists_asks_and_survives_kills(debian):
     assert unavailable.returncode == 1 and "do not offer the package postgresql-" in unavailable.stderr
     web2.sh("mv /root/sources.list /etc/apt")
 
-    output = repeat_with_kills(web2, join + " --yes", "apt-get apt-mark groupadd mv systemctl useradd usermod")
-    assert "/opt/notes/theme differs" in output and "the user notes has the ID" in output
-    assert web2.sh("cat /opt/notes/theme").stdout == "second\n"
-    same = "id postgres; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes; cat /etc/notes/* /etc/systemd/system/notes* /opt/notes/notes.py"
+    output = repeat_with_kills(web2, join + " --yes", "apt-mark groupadd mv systemctl useradd usermod")
+    assert "/usr/local/bin/announce differs" in output
+    assert web2.sh("id -u notes").stdout != web2.sh("id -u squatter").stdout
+    assert "# own" in web2.sh("cat /usr/local/bin/announce").stdout
+    same = "id postgres; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes; cat /etc/notes/* /etc/systemd/system/notes*.timer /usr/local/bin/prepare"
     assert web2.sh(same).stdout == web1.sh(same).stdout
     web2.sh("! journalctl | grep -i 'Start.*PostgreSQL'")
     web2.sh("! systemctl list-unit-files --state=enabled | grep -E 'postgresql|notes'")

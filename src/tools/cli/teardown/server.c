@@ -149,6 +149,22 @@ static void remove_volume(const char *directory, const char *name)
         directory_remove_tree(PATH_FORMAT(DATA_STATE_DIRECTORY "/%s", directory));
 }
 
+/* The directory itself can be a mount point. */
+static bool set_aside_replication_state(void)
+{
+        const char *collected = DATA_STATE_DIRECTORY "/cluster";
+        auto_closedir DIR *directory = opendir(DATA_STATE_DIRECTORY);
+        json_auto_t *paths = json_object();
+
+        for (const struct dirent *entry; (entry = directory_next(directory));)
+                if (strchr(entry->d_name, '.') && !strstr(entry->d_name, TEARDOWN_SUFFIX))
+                        set_add(paths, PATH_FORMAT(DATA_STATE_DIRECTORY "/%s", entry->d_name));
+        if (json_object_size(paths) > 0)
+                (void)directory_create(collected, 0700);
+        return tool_run(TOOL_ARGV("mv", "--target-directory", collected, "--"), paths) &&
+               teardown_set_aside(collected);
+}
+
 /* The state directory has the plan, and so goes last. */
 static bool remove_state(const json_t *plan)
 {
@@ -156,9 +172,8 @@ static bool remove_state(const json_t *plan)
 
         SET_FOREACH (volumes, directory)
                 remove_volume(directory, json_get_string(volumes, directory));
-        SET_FOREACH (json_object_get(plan, "databases"), name)
-                if (!teardown_set_aside(PATH_FORMAT(DATA_STATE_DIRECTORY "/%s", name)))
-                        return false;
+        if (!set_aside_replication_state())
+                return false;
         SET_FOREACH (json_object_get(plan, "mirrors"), path)
                 if (!teardown_set_aside(
                             PATH_FORMAT("%.*s.haven/%s", (int)(basename(path) - path), path, basename(path))))
