@@ -440,7 +440,7 @@ node. The command can be interrupted and repeated. It makes these changes:
 
 Accounts
 	The users and groups of the services, and the owners of their files, are created with the same IDs and without passwords. If an ID is in
-	use, the new account gets another. If a volume or a file system stores the ID, the other account and its files get a new ID instead,
+	use, the new account gets another. If a volume, a file system or a mirror replicates the ID, the other account and its files get a new ID instead,
 	which fails while that account has processes.
 
 Packages

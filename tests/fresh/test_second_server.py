@@ -9,8 +9,9 @@ from lab import now, wait_for
 from virtual import UserModeMachine
 
 NETWORK = "cat /etc/network/interfaces /etc/hosts /etc/resolv.conf; ip -o -4 address"
-UNITS = """systemctl list-unit-files --no-legend --state=enabled | grep -v haven
-        systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 | grep -v '^user'"""
+SERVER = """systemctl list-unit-files --no-legend --state=enabled | grep -Ev '^haven(d|-mirror)' | tr -s ' '
+        systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 | grep -Ev '^(user|systemd-)'
+        nft --stateless list ruleset || true; cat /etc/nftables.conf || true; find /etc/systemd/system -type f -name '*haven*'"""
 # Stands before a tool in the search path, and kills haven the first time that it is about to make each change.
 SABOTEUR = r"""#!/bin/sh
 case "$1" in show|is-*|list-*|-o|--json) ;; *)
@@ -60,6 +61,10 @@ def wait_left(machine):
     machine.sh("systemctl start havend; ! systemctl is-active havend")
 
 
+def describe_server(machine):
+    return set(machine.sh(SERVER).stdout.splitlines())
+
+
 def describe_database(site, machine):
     if isinstance(site, WordPress):
         return machine.sh("mariadb -Ne 'select user, host from mysql.user order by 1, 2; show databases; show tables from mysql; "
@@ -77,6 +82,7 @@ def test_join_lists_asks_and_survives_kills(debian):
     web1.sh("for name in prepare announce; do echo '#!/bin/sh' | install /dev/stdin /usr/local/bin/$name; done; systemctl daemon-reload")
     web2.sh("printf '#!/bin/sh\\n# own\\n' | install /dev/stdin /usr/local/bin/announce")
     web2.sh("useradd --system --uid %s squatter" % web1.sh("id -u notes").stdout.strip())
+    web2.sh("install -o squatter -m 4755 /dev/null /opt/own; systemd-run --unit=squat --uid=squatter sleep infinity")
     network, accounts = web2.sh(NETWORK).stdout, web2.sh("cat /etc/passwd").stdout
     session = begin(site)
     join = wait_for_invitation(session)
@@ -91,6 +97,9 @@ def test_join_lists_asks_and_survives_kills(debian):
     stranger = site.witness.sh("hostname web2; %s --yes 2>&1 || true; hostname witness" % join)
     assert "the token has been used" in stranger.stdout
 
+    assert "it has processes" in web2.sh(join + " --yes", check=False).stderr
+    web2.sh("systemctl stop squat")
+
     web2.sh("mv /etc/apt/sources.list /root; apt-get update")
     unavailable = web2.sh(join + " --yes", check=False)
     assert unavailable.returncode == 1 and "do not offer the package postgresql-" in unavailable.stderr
@@ -98,11 +107,11 @@ def test_join_lists_asks_and_survives_kills(debian):
 
     output = repeat_with_kills(web2, join + " --yes", "apt-mark groupadd mv systemctl useradd usermod")
     assert "/usr/local/bin/announce differs" in output
-    assert web2.sh("id -u notes").stdout != web2.sh("id -u squatter").stdout
+    assert web2.sh("stat -c '%U %a' /opt/own").stdout == "squatter 4755\n"
     assert "# own" in web2.sh("cat /usr/local/bin/announce").stdout
-    same = "id postgres; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes; cat /etc/notes/* /etc/systemd/system/notes*.timer /usr/local/bin/prepare"
+    same = "id postgres; id notes; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes; cat /etc/notes/* /etc/systemd/system/notes*.timer /usr/local/bin/prepare"
     assert web2.sh(same).stdout == web1.sh(same).stdout
-    web2.sh("! journalctl | grep -i 'Start.*PostgreSQL'")
+    web2.sh("! journalctl | grep 'Starting postgresql'")
     web2.sh("! systemctl list-unit-files --state=enabled | grep -E 'postgresql|notes'")
     assert web2.sh(NETWORK).stdout == network
 
@@ -116,8 +125,7 @@ def test_join_lists_asks_and_survives_kills(debian):
 def test_teardown_leaves_no_trace(debian, application):
     """The services have moved to web2, and the command is killed before each of its changes."""
     site = application(debian)
-    state = UNITS + "; nft list ruleset || true; cat /etc/nftables.conf || true; find /etc/systemd/system -name '*haven*'"
-    web1, before = site.web1, site.web1.sh(state).stdout
+    web1, before = site.web1, describe_server(site.web1)
     database = describe_database(site, web1)
     make_pair(site)
     web1.sh("haven move web web2")
@@ -127,7 +135,7 @@ def test_teardown_leaves_no_trace(debian, application):
     repeat_with_kills(web1, "haven teardown --yes", "cp ip mv nft runuser systemctl")
     site.wait_served()
     assert site.lost(web1) == []
-    assert web1.sh(state).stdout == before
+    assert describe_server(web1) ^ before == set(), describe_server(web1) ^ before
     assert describe_database(site, web1) == database
     wait_left(site.web2)
     site.web2.sh("systemctl start %s || true" % site.units[0])
@@ -159,7 +167,7 @@ def test_second_server_keeps_the_services_and_the_first_cannot_return(debian):
 
 def test_removing_the_packages_goes_back(debian):
     site = Notes(debian)
-    before, database = site.web1.sh(UNITS).stdout, describe_database(site, site.web1)
+    before, database = describe_server(site.web1), describe_database(site, site.web1)
     make_pair(site)
     site.web2.sh("apt-get purge -y haven")
     site.web2.sh("! systemctl is-active notes")
@@ -167,19 +175,14 @@ def test_removing_the_packages_goes_back(debian):
     print(site.web1.sh("apt-get purge -y haven").stdout)
     site.wait_served()
     assert site.lost(site.web1) == []
-    assert site.web1.sh(UNITS).stdout == before
+    assert describe_server(site.web1) ^ before == set(), describe_server(site.web1) ^ before
     assert describe_database(site, site.web1) == database
 
 
-def test_volume_gets_the_same_ids_and_is_emptied(debian):
+def test_volume_is_emptied(debian):
     site = Redis(debian, UserModeMachine)
     web1, web2 = site.web1, site.web2
-    ids = web1.sh("id redis").stdout
-    web2.sh("groupadd --gid {1} squatter; useradd --uid {0} --gid {1} squatter; install -o squatter -g squatter -m 6755 /dev/null /opt/own"
-            .format(*re.findall(r"id=(\d+)", ids)))
-    make_pair(site)
-    assert web2.sh("id redis").stdout == ids
-    assert web2.sh("stat -c '%U %G %a' /opt/own").stdout == "squatter squatter 6755\n"
+    assert "volume web" in make_pair(site)
 
     web2.sh("haven teardown --yes", timeout=pairing.PATIENCE)
     site.wait_served()

@@ -164,13 +164,14 @@ static bool renumber(enum kind kind, const char *name, json_int_t to)
 
         processes[strcspn(processes, "\n")] = '\0';
         if (from < FIRST_SYSTEM_ID || processes[0]) {
-                cli_fail("the %s %s must give up the ID %lld, because a replicated disk stores IDs, but %s",
-                         kinds[kind].name, name, from,
-                         processes[0]
-                                 ? PATH_FORMAT(
-                                           "it has processes; stop the unit that 'systemctl status %s' shows",
-                                           processes)
-                                 : "that ID is reserved; change the ID on the inviting node");
+                cli_fail(
+                        "the %s %s must give up the ID %lld, because replicated files have that owner, but %s",
+                        kinds[kind].name, name, from,
+                        processes[0]
+                                ? PATH_FORMAT(
+                                          "it has processes; stop the unit that 'systemctl status %s' shows",
+                                          processes)
+                                : "that ID is reserved; change the ID on the inviting node");
                 return false;
         }
         int error = directory_create(PATH_STATE_DEFAULT, 0700);
@@ -255,7 +256,7 @@ static bool provide_account(enum kind kind, const json_t *all, const char *name,
                 if (!is_fixed) {
                         set_add(notes,
                                 PATH_FORMAT(
-                                        "the %s %s has the ID %lld here, because %s has %lld; only a volume would need the same ID",
+                                        "the %s %s has the ID %lld here, because %s has %lld; no replicated file depends on the ID",
                                         kinds[kind].name, name, other, occupant, id));
                         id = other;
                 }

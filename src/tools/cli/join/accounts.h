@@ -1,7 +1,7 @@
 /* Gives a joining node the users and groups of the inviting node's services.
  *
  * The accounts are {users: {NAME: {id, is_fixed, group, home, shell, comment, groups}}, groups: {NAME: {id, is_fixed}}}.
- * `is_fixed` means that a replicated disk stores the ID, so that both nodes must have the same one. */
+ * `is_fixed` means that a volume or a mirror replicates the ID, so that both nodes must have the same one. */
 #pragma once
 
 #include <jansson.h>

@@ -34,7 +34,7 @@ struct collector {
         const struct config *config;
         json_t *accounts, *packages, *directories, *replicated, *used;
         json_t *roots; /* A set, whose members may still contain each other. */
-        bool has_replicated_disk;
+        bool has_fixed_ids;
 };
 
 static const char *string_at(const json_t *array, size_t i)
@@ -184,20 +184,21 @@ static void add_replicated_path(struct collector *c, const char *path, bool is_f
         (void)join_walk_root(real, NULL, examine_replicated_file, &search);
 }
 
-/* The owners of the files of a container have no names, so they must keep their numbers even in a mirror. */
-static void add_resource(struct collector *c, const struct config_group *g, const struct config_resource *r)
+static void add_resource(struct collector *c, const struct config_resource *r)
 {
+        bool stores_ids = r->kind == RESOURCE_VOLUME || r->kind == RESOURCE_FILESYSTEM ||
+                          (r->kind == RESOURCE_MIRROR && r->mirror.options.owners == MIRROR_OWNERS_NUMBER);
+
         for (char *const *path = config_volume_paths(r); *path; path++)
-                add_replicated_path(c, *path, true);
+                add_replicated_path(c, *path, stores_ids);
         if (r->kind == RESOURCE_MIRROR || r->kind == RESOURCE_FILESYSTEM)
-                add_replicated_path(c, r->name,
-                                    r->kind == RESOURCE_FILESYSTEM || config_group_has_compose(g));
+                add_replicated_path(c, r->name, stores_ids);
         if (resource_kind_is_database(r->kind)) {
                 add_replicated_path(c, r->database.data, false);
                 if (r->database.config_file[0])
                         add_configuration(c, r->database.config_file);
         }
-        c->has_replicated_disk |= r->kind == RESOURCE_VOLUME || r->kind == RESOURCE_FILESYSTEM;
+        c->has_fixed_ids |= stores_ids;
 }
 
 /* --- The inventory --- */
@@ -210,7 +211,7 @@ static void add_program(struct collector *c, const json_t *program)
                      *installed = json_object_get(program, "installed");
 
         SET_FOREACH (json_object_get(program, "accounts"), name)
-                join_add_user(c->accounts, name, c->has_replicated_disk);
+                join_add_user(c->accounts, name, c->has_fixed_ids);
         SET_FOREACH (packages, name)
                 join_add_package(c->packages, name,
                                  json_get_bool(json_object_get(packages, name), "is_own") ? "own" : "used");
@@ -401,7 +402,7 @@ json_t *join_collect_needs(const struct config *planned)
                 return NULL;
         for (const struct config_group *g = planned->group; g < end; g++)
                 for (size_t i = 0; i < g->resource_count; i++)
-                        add_resource(&c, g, &g->resource[i]);
+                        add_resource(&c, &g->resource[i]);
         for (const struct config_group *g = planned->group; g < end; g++)
                 for (char *const *path = g->same; path && *path; path++)
                         add_root(&c, *path);
