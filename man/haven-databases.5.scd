@@ -434,9 +434,9 @@ because the upgrade is irreversible. For MariaDB, haven then runs *mariadb-upgra
 ## Synchronous replica
 
 The primary has one synchronous replica at a time. haven hands the role to another replica for a switchover or failback to that replica, and
-when the synchronous replica shuts down or could not take over, as in standby. Commits wait during the handover, usually for less than a
-second, and one replica is synchronous throughout. If the synchronous replica fails, commits continue without one until another has caught
-up.
+when the synchronous replica shuts down or could not take over, as in standby. One replica is synchronous throughout, and commits wait until
+the successor has reconnected, for at most about 5 seconds. If the synchronous replica fails, commits continue without one until another
+has caught up.
 
 In a failover, the new primary first fetches the transactions that only another replica has received, so that this replica needs no full
 copy. That takes at most 1.3 seconds, plus the time to apply them. Replicas apply changes with four threads, unless you set

@@ -9,8 +9,10 @@
 /* How long the synchronous replica must have been unable to take over, unless it is in standby or shuts down.
  * Commits wait during a handover, so a brief fault must not cause one. */
 #define UNFIT_REPLICA_DELAY span_s(5)
-/* The time that a replica may be unresponsive while it reconnects, in addition to the failure timeout. */
-#define RECONNECT_TIME span_s(2)
+/* The time that a successor may be unresponsive while it reconnects, in addition to the failure timeout. */
+#define SUCCESSOR_RECONNECT_TIME span_s(2)
+/* How long commits may wait for a replica that has to reconnect because of a handover. */
+#define HANDOVER_GRACE_TIME span_s(5)
 /* Bounds the rate of handovers, whatever the eligibility of the nodes does. */
 #define HANDOVER_INTERVAL_MIN span_s(2)
 /* Time limit for a handover, in addition to two failure timeouts. A successor that exceeds it is no candidate
@@ -111,8 +113,9 @@ static uint64_t find_candidates(const struct cluster *c, uint8_t g)
                 uint8_t node = group->node[i];
                 bool reconnects =
                         k->handover.successor & node_bit(node) &&
-                        instant_before(c->now, instant_add(k->responded_at[node],
-                                                           span_add(c->timing.dead, RECONNECT_TIME)));
+                        instant_before(c->now,
+                                       instant_add(k->responded_at[node],
+                                                   span_add(c->timing.dead, SUCCESSOR_RECONNECT_TIME)));
                 if (!is_self(c, node) && peer_is_online(c, node) &&
                     (k->report.responsive & node_bit(node) || reconnects))
                         found |= node_bit(node);
@@ -244,8 +247,7 @@ bool handover_excuses_replicas(const struct cluster *c, uint8_t g)
 {
         instant paused_at = c->replication[g].handover.paused_at;
 
-        return paused_at.us != 0 &&
-               instant_before(c->now, instant_add(paused_at, span_add(c->timing.dead, RECONNECT_TIME)));
+        return paused_at.us != 0 && instant_before(c->now, instant_add(paused_at, HANDOVER_GRACE_TIME));
 }
 
 bool handover_delays_switchover(const struct cluster *c, uint8_t g)

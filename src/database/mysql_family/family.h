@@ -251,6 +251,7 @@ struct maria_engine {
         /* Replicas that were allowed to become synchronous (d->desired.may_join) at the last
          * maria_inspect(). */
         uint64_t joining;
+        uint64_t joining_since; /* When `joining` last changed. */
         /* `acked_commits`: count of acknowledged commits at the last maria_inspect(). `last_ack_at`: the last
          * time at which that count had grown or no commit was waiting. */
         uint64_t acked_commits, last_ack_at;

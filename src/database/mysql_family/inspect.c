@@ -334,6 +334,8 @@ static void report_primary_state(struct data_context *d, uint32_t confirm_thread
         /* A replica that starts a new attempt to become synchronous may have lost its data. Forget its
          * earlier progress, so that it must reach the primary's present position (replication rule K1). */
         m->sync_nodes &= ~(d->desired.may_join & ~m->joining);
+        if (m->joining != d->desired.may_join)
+                m->joining_since = data_now_ms();
         m->joining = d->desired.may_join;
         if (waits != m->sync_nodes || waits == 0 || bypassed)
                 record_sync_start_position(d, waits);

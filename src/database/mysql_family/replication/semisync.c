@@ -44,16 +44,20 @@ bool maria_disable_semisync(struct maria_engine *m)
 }
 
 /* Returns true if no commit may be acknowledged, because the synchronous role is changing hands (replication rule K13).
- * The server accepts the acknowledgment of any replica, so it has no other way to wait for two. A successor applies its
- * relay log before it reconnects, so the wait does not begin while the successor lags. */
+ * The server accepts the acknowledgment of any replica, so it has no other way to wait for two. The wait begins only
+ * when the successor has just responded and does not lag, because it applies its relay log before it reconnects. */
 static bool must_hold_commits(const struct data_context *d)
 {
         const struct maria_engine *m = d->engine_state;
         uint64_t joining = d->desired.wait & d->desired.may_join;
 
-        return __builtin_popcountll(d->desired.wait) > 1 &&
-               (joining == 0 || m->state.unlocked_nodes == 0 ||
-                m->peer[__builtin_ctzll(joining)].behind_seconds <= SUCCESSOR_LAG_MAX_S);
+        if (__builtin_popcountll(d->desired.wait) <= 1)
+                return false;
+        if (joining == 0 || m->state.unlocked_nodes == 0)
+                return true;
+        const struct maria_peer *successor = &m->peer[__builtin_ctzll(joining)];
+        return successor->last_response > m->joining_since &&
+               successor->behind_seconds <= SUCCESSOR_LAG_MAX_S;
 }
 
 /* Returns the replica that must acknowledge commits, or DATA_NO_NODE. A synchronous replica takes precedence over one
