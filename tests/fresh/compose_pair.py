@@ -84,11 +84,13 @@ class Pair:
         return {problem["code"]: problem for problem in self.ask("health").get("problems", [])}
 
     def wait_problem(self, code):
-        return wait_for(lambda: self.problems().get(code, {}).get("confirmed") and self.problems().get(code), PATIENCE,
-                        lambda: "%s is among %s" % (code, list(self.problems())), 1)
+        return wait_for(lambda: self.problems().get(code), PATIENCE, lambda: "%s is among %s" % (code, list(self.problems())), 1)
 
     def wait_healthy(self):
         wait_for(lambda: self.ask("status").get("health") == "ok" and not self.problems(), PATIENCE, self.problems, 2)
+
+    def failure_timeout(self):
+        return self.ask("status")["speed"]["dead_us"] / 1e6
 
     def events(self, machine):
         return [json.loads(line) for line in machine.sh("haven events --json -n 1000").stdout.splitlines()]

@@ -63,6 +63,15 @@ def wait_replaced(pair, machine, service, before):
     assert {name for name, run in pair.containers(machine).items() if run != before[name]} == {service}
 
 
+def restart_policies(machine):
+    return sorted(machine.sh("docker ps -aq | xargs docker inspect -f '{{.HostConfig.RestartPolicy.Name}}'").stdout.split())
+
+
+def wait_restart_policies(machine):
+    wait_for(lambda: [policy for policy in restart_policies(machine) if policy != "no"] == ["always"] * 3 + ["unless-stopped"] * 2,
+             PATIENCE, "the containers have the file's restart policies", 1)
+
+
 # --- Faults ---
 
 def power_cut(pair):
@@ -169,6 +178,32 @@ def failed_containers(pair):
             wait_replaced(pair, active, service, before)
 
 
+def container_that_keeps_failing(pair):
+    """A restart of the project and a move are tried once each, and the other containers then keep serving."""
+    first, second = pair.active(), pair.standby()
+    broken = "  broken:\n    image: localhost:5000/app\n    command: shop unknown\n    restart: always\n"
+    first.sh("cp /srv/shop/compose.yaml /root/")
+    first.write("/srv/shop/compose.yaml", first.sh("cat /root/compose.yaml").stdout.replace("services:\n", "services:\n" + broken))
+    pair.compose(first, "up -d")
+    first.sh("haven copy --yes")
+    assert "service broken" in pair.wait_problem("compose-service-failing")["cause"]
+    assert pair.active() is second
+    pair.wait_served(second)
+    second.sh("cat >/srv/shop/compose.yaml; haven copy --yes", input=first.sh("cat /root/compose.yaml").stdout)
+    pair.compose(second, "up -d --remove-orphans")
+    second.sh("haven clear shop")
+    pair.wait_healthy()
+
+
+def unlisted_service(pair):
+    active = pair.active()
+    active.write("/root/more.yaml", "services: {more: {image: localhost:5000/app, command: sleep 1000}}\n")
+    pair.compose(active, "-f compose.yaml -f /root/more.yaml up -d --no-recreate more")
+    assert "service more" in pair.wait_problem("compose-service-unlisted")["cause"]
+    pair.compose(active, "-f compose.yaml -f /root/more.yaml kill more")
+    pair.wait_healthy()
+
+
 def new_image(pair):
     active, standby = pair.active(), pair.standby()
     with pair.undisturbed(active):
@@ -205,12 +240,12 @@ def removal(pair):
     active = pair.active()
     pair.apply(MIRRORED.replace("compose shop", "# compose shop").replace("check http", "# check http"))
     assert pair.containers(active) == {}
-    policies = "docker ps -aq | xargs docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' | sort -u"
-    wait_for(lambda: {"always", "unless-stopped"} <= set(active.sh(policies).stdout.split()), PATIENCE, "the policies are back", 1)
-    assert set(pair.standby().sh(policies).stdout.split()) <= {"no"}
+    wait_restart_policies(active)
+    assert restart_policies(pair.standby()) == ["no"] * len(restart_policies(pair.standby()))
 
 
-HABITS = [commands, docker_upgrade, failed_containers, new_image, older_image_needs_an_operator, removal]
+HABITS = [commands, docker_upgrade, failed_containers, new_image, unlisted_service, older_image_needs_an_operator,
+          container_that_keeps_failing, removal]
 
 
 def test_habits_and_failed_containers(debian):
@@ -295,8 +330,8 @@ def go_back(pair, guide, steps):
     pair.wait_served(pair.web1)
     rows = {each["row"] for each in pair.seen("row")}
     pair.web1.write(CONFIG, CLUSTER % "")
-    pair.web1.sh("haven apply", timeout=900)
-    wait_for(lambda: pair.containers(pair.web1) == {}, PATIENCE, "the project has stopped", 1)
+    pair.web1.sh("haven stop shop; haven apply", timeout=900)
+    wait_restart_policies(pair.web1)
     pair.compose(pair.web1, "up -d")
     pair.web1.reboot()
     stored = wait_for(lambda: pair.web1.sh("curl -sf 127.0.0.1/rows", check=False).stdout, PATIENCE, "the project serves alone", 2)

@@ -156,21 +156,16 @@ static json_t *find_unlisted(const struct watcher *w, const json_t *container, c
                        : NULL;
 }
 
-/* A service keeps its entry while it has no container. The stopped containers of an earlier run count only once Compose
- * has had its chance to replace them. */
+/* A service keeps its entry while it has no container. */
 static void update_entry(struct watcher *w, const json_t *container, const json_t *service)
 {
-        const char *name = container_service(container),
-                   *status = json_get_string(container_state(container), "Status");
+        const char *name = container_service(container);
         char hash[ENTRY_NAME_DIGITS + 1];
 
-        if (container_is_running(container) ||
-            (!w->up.pid && w->phase < COMPOSE_START_FAILED && !json_object_get(w->entries, name) &&
-             strcmp(status, "exited") == 0))
-                json_object_set_new(w->entries, name,
-                                    json_sprintf("%s%04x%.*s", format_name_hash(name, hash),
-                                                 hash_actual_mounts(service, container), ENTRY_IMAGE_DIGITS,
-                                                 skip_algorithm(json_get_string(container, "Image"))));
+        json_object_set_new(w->entries, name,
+                            json_sprintf("%s%04x%.*s", format_name_hash(name, hash),
+                                         hash_actual_mounts(service, container), ENTRY_IMAGE_DIGITS,
+                                         skip_algorithm(json_get_string(container, "Image"))));
 }
 
 json_t *assess_containers(struct watcher *w)
@@ -190,7 +185,8 @@ json_t *assess_containers(struct watcher *w)
                 if (service || container_is_running(container))
                         add_state(w, container, json_object_get(result, "state"), true);
                 json_object_set_new(result, "unlisted", find_unlisted(w, container, service));
-                if (service && !json_object_get(updated, container_service(container)))
+                if (service && !w->has_old_containers &&
+                    !json_object_get(updated, container_service(container)))
                         update_entry(w, container, service);
                 json_object_set_new(updated, container_service(container), json_true());
         }

@@ -8,9 +8,9 @@
  *            time or, in the mode KILL, any container that had processes
  *
  * `haven-compose watch NAME CACHE FILE...` uses the engine and Compose.
- *   command  {run, adopts, is_passive, is_managed, is_current, services, recheck}; `run` is 0 unless the project is to run
- *            here, and changes with each start; `services` is that part of the record; `is_current` means that this node's
- *            containers and files need not match it
+ *   command  {run, is_passive, is_managed, is_current, keeps_containers, services, recheck}; `run` is 0 unless the project is to run
+ *            here, and changes with each start; `services` is that part of the record; `is_current` means that this node
+ *            need not match it, and `keeps_containers` that it describes this node's containers
  *   report   {run, phase, text, is_stable, services, state, unlisted, paths, unusable, differs, lacks, event}; `state` is
  *            {NAME: true} of the mounts that have files; `paths` is the result of compose_list_paths(), and is missing while
  *            that is unknown; `lacks` means that `differs` or `unusable` prevents a start */

@@ -154,6 +154,7 @@ bool repair_collect_up(struct watcher *w)
         if (pread(w->up.output, output, sizeof(output) - 1, MAX(size - (off_t)sizeof(output) + 1, 0)) < 0)
                 output[0] = '\0';
         const char *error = PATH_FORMAT("'docker compose up' has failed: %s", compose_find_error(output));
+        w->has_old_containers &= status != 0;
         if (status != 0 && !w->up.services)
                 raise_phase(w, COMPOSE_START_FAILED, "%s", error);
         else if (status != 0)
@@ -226,33 +227,47 @@ static void choose_services(struct watcher *w, bool is_first_start)
         }
 }
 
-/* Returns whether containers that need not match the record are running, so that the project is only taken over. */
-static bool prepare_containers(struct watcher *w)
+static bool has_running_container(const struct watcher *w)
 {
-        bool is_running = false;
-
         for (size_t i = 0; i < json_array_size(w->containers); i++)
-                is_running |= container_is_running(json_array_get(w->containers, i));
-        is_running &= json_get_bool(w->command, "is_current") || json_get_bool(w->command, "adopts");
-        for (size_t i = 0; !is_running && w->file_error[0] && i < json_array_size(w->containers); i++)
-                json_object_set_new(get_notes(w, json_get_string(json_array_get(w->containers, i), "Id")),
-                                    "was_stopped", json_true());
-        return is_running;
+                if (container_is_running(json_array_get(w->containers, i)))
+                        return true;
+        return false;
+}
+
+/* Where the project has last run, the containers are kept. They can even start without a valid file. */
+static void resume_containers(struct watcher *w)
+{
+        struct compose_command command;
+
+        if (has_running_container(w) || json_get_bool(w->command, "is_passive"))
+                return;
+        for (size_t i = 0; i < json_array_size(w->containers); i++)
+                if (w->file_error[0])
+                        json_object_set_new(
+                                get_notes(w, json_get_string(json_array_get(w->containers, i), "Id")),
+                                "was_stopped", json_true());
+        if (w->file_error[0])
+                return;
+        /* Only the very first start may pull and build. */
+        if (json_get_string(w->command, "services")[0])
+                compose_build_up_command(w->project, true, w->expected, &command);
+        else
+                compose_build_command(w->project, (char *[]){"up", "-d", "--no-recreate", NULL}, &command);
+        begin_up(w, &command, NULL);
 }
 
 static void begin_run(struct watcher *w)
 {
-        bool is_first_start = !json_get_string(w->command, "services")[0],
-             keeps = json_get_bool(w->command, "is_current");
+        bool keeps = json_get_bool(w->command, "keeps_containers");
         struct compose_command command;
 
         raise_phase(w, COMPOSE_WAITING, "starting the containers");
-        if (has_unnoticed_exit(w)) /* Compose would take such a container for running. */
+        /* Compose would take a container for running until the engine has noticed its exit. */
+        if (has_unnoticed_exit(w) || (!keeps && json_get_bool(w->command, "is_passive")))
                 return;
-        bool is_running = prepare_containers(w);
-        /* The last valid file and the existing containers are enough for a restart. */
-        bool can_resume = keeps && w->project && json_array_size(w->containers) > 0;
-        json_auto_t *verdict = is_running || can_resume ? NULL : assess_node(w, true);
+        json_auto_t *verdict =
+                keeps && w->project && json_array_size(w->containers) > 0 ? NULL : assess_node(w, true);
         if (json_get_bool(verdict, "lacks")) {
                 raise_phase(w, COMPOSE_IMPOSSIBLE, "%s",
                             json_get_string(verdict, json_get_string(verdict, "unusable")[0] ? "unusable"
@@ -260,14 +275,13 @@ static void begin_run(struct watcher *w)
                 return;
         }
         w->has_begun = true;
-        choose_services(w, is_first_start);
-        if (is_running || w->file_error[0] || json_get_bool(w->command, "is_passive"))
+        w->has_old_containers = !keeps;
+        choose_services(w, !json_get_string(w->command, "services")[0]);
+        if (keeps) {
+                resume_containers(w);
                 return;
-        if (is_first_start)
-                compose_build_command(w->project,
-                                      (char *[]){"up", "-d", keeps ? "--no-recreate" : NULL, NULL}, &command);
-        else
-                compose_build_up_command(w->project, keeps, w->expected, &command);
+        }
+        compose_build_up_command(w->project, false, w->expected, &command);
         begin_up(w, &command, NULL);
 }
 

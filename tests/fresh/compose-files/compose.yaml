@@ -20,7 +20,7 @@ services:
       - ./uploads:/uploads
     healthcheck:
       test: ["CMD", "shop", "check"]
-      interval: 2s
+      interval: 5s
       timeout: 20s
     depends_on:
       migrate:
@@ -47,7 +47,7 @@ services:
       - db:/var/lib/postgresql/data
     healthcheck:
       test: ["CMD", "pg_isready", "-h", "127.0.0.1", "-U", "shop"]
-      interval: 2s
+      interval: 5s
       timeout: 20s
       start_period: 2m
   cache:

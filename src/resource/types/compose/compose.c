@@ -100,7 +100,7 @@ static void on_helper_exit(void *user, int status)
 
         log_warning("compose %s: haven-compose %s has ended: %s", h->compose->r.config.name, h->verb,
                     child_status_format(status, text));
-        h->compose->adopts |= h->compose->r.state == RESOURCE_STARTED;
+
         (void)supervised_restart_later(&h->process);
 }
 
@@ -140,7 +140,13 @@ static bool is_without_lease(const struct compose_resource *c)
                (!c->r.maintenance && instant_reached(instant_now(), c->r.context->lease_end));
 }
 
-/* Until haven has started the project, its containers belong to the user. */
+/* Until haven has started the project, its containers belong to the user. A first start might have left no record yet. */
+static bool is_managed(const struct resource *r, const struct compose_record *record)
+{
+        return resource_was_seen_running(r) ||
+               (record->node[0] && resource_is_allowed_on(r, r->context->setup.self));
+}
+
 static enum compose_guard_mode choose_mode(const struct compose_resource *c,
                                            const struct compose_record *record)
 {
@@ -156,7 +162,7 @@ static enum compose_guard_mode choose_mode(const struct compose_resource *c,
         case RESOURCE_UNKNOWN:
         case RESOURCE_STOPPED: break;
         }
-        return record->node[0] && !r->maintenance && (r->state == RESOURCE_STOPPED || c->is_elsewhere)
+        return is_managed(r, record) && !r->maintenance && (r->state == RESOURCE_STOPPED || c->is_elsewhere)
                        ? GUARD_KILL
                        : GUARD_ALLOW;
 }
@@ -177,10 +183,10 @@ static void command_helpers(struct compose_resource *c)
                 c->remedy = record.node[0] ? (enum compose_remedy)record.remedy : REMEDY_NONE;
         }
         command_helper(&c->watcher,
-                       json_pack("{s:I, s:b, s:b, s:b, s:b, s:s, s:I}", "run", c->run, "adopts", c->adopts,
-                                 "is_passive",
+                       json_pack("{s:I, s:b, s:b, s:b, s:b, s:s, s:I}", "run", c->run, "keeps_containers",
+                                 compose_has_last_run_here(r, &record), "is_passive",
                                  mode == GUARD_FREEZE || (r->maintenance && r->state != RESOURCE_STARTING),
-                                 "is_managed", record.node[0] || c->run, "is_current",
+                                 "is_managed", is_managed(r, &record), "is_current",
                                  compose_is_current(r, &record), "services", record.services, "recheck",
                                  (json_int_t)c->recheck_generation));
 }
@@ -201,8 +207,9 @@ static void handle_guard_report(struct compose_resource *c)
                 resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
         } else if (r->state == RESOURCE_PROBING && is_running) {
                 c->run = c->serial;
-                c->adopts = true;
+
                 c->remedy = (enum compose_remedy)compose_read_record(r).remedy;
+                resource_set_seen_running(r, true);
                 resource_report(r, RESOURCE_EV_FOUND_RUNNING, "%s", "");
         } else if (r->state == RESOURCE_PROBING && !is_uncertain) {
                 resource_report(r, RESOURCE_EV_FOUND_STOPPED, "%s", "");
@@ -370,14 +377,17 @@ static void compose_start(struct resource *r)
         }
         /* A frozen project continues its run. */
         if (c->mode != GUARD_FREEZE)
-                c->run = c->adopts = 0;
+                c->run = 0;
         c->has_lost_lease = false;
+        resource_set_seen_running(r, true);
         begin_operation(c);
 }
 
 static void compose_stop(struct resource *r)
 {
-        if (as_compose(r)->serial == 0 && !resource_is_allowed_on(r, r->context->setup.self)) {
+        const struct compose_record record = compose_read_record(r);
+
+        if (!is_managed(r, &record)) {
                 resource_report(r, RESOURCE_EV_STOPPED, "%s", "");
                 return;
         }
@@ -459,7 +469,10 @@ static void compose_teardown(struct resource *r)
         char *argv[COMPOSE_FILES_MAX + 4] = {c->program, "restore", r->config.name};
         struct action *restore = NULL;
 
-        if (is_configured(r) || !record.node[0] || !compose_is_current(r, &record))
+        if (is_configured(r))
+                return;
+        resource_set_seen_running(r, false);
+        if (!record.node[0] || !compose_has_last_run_here(r, &record))
                 return;
         compose_delete_record(r);
         for (size_t i = 0; config_compose_files(&r->config)[i]; i++)

@@ -42,7 +42,7 @@ struct compose_resource {
         enum compose_guard_mode mode;
         json_int_t serial; /* Changes with the mode, and with each operation. */
         json_int_t run;
-        bool adopts;
+
         uint32_t recheck_generation;
         enum compose_remedy remedy;
         instant unready_since; /* INSTANT_NEVER while the started project is ready. */
@@ -54,8 +54,9 @@ struct compose_resource {
 /* Returns all zeros if the note is NULL or invalid. */
 struct compose_record compose_parse_record(const char *note);
 struct compose_record compose_read_record(const struct resource *r);
-/* Returns true if this node's containers and files are the reference: the project has last run here or nowhere, or an
- * operator has said so. */
+/* Also returns true if the project has no record. */
+bool compose_has_last_run_here(const struct resource *r, const struct compose_record *record);
+/* Returns true if this node need not match the record, because of that or because an operator has said so. */
 bool compose_is_current(const struct resource *r, const struct compose_record *record);
 /* Records that the project runs here, as the watcher has described it. */
 void compose_write_record(const struct compose_resource *c);

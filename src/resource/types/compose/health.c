@@ -11,6 +11,8 @@
 
 #include <stdlib.h>
 
+#define FIRST_REPORT_TIME span_s(60)
+
 static json_t *get_paths(const struct resource *r, const char *kind)
 {
         return r->config.kind == RESOURCE_COMPOSE
@@ -165,8 +167,10 @@ void compose_report_problems(struct resource *r, const struct problem_sink *to)
         enum compose_phase phase = (enum compose_phase)json_get_integer(report, "phase");
 
         c->recheck_generation = to->recheck_generation;
-        if (!report || !c->guard.process.running)
-                problem_raise(to, &problem_compose_unusable, "haven-compose has not reported");
+        if (!c->guard.process.running || !c->watcher.process.running ||
+            (!report && instant_reached(to->now, instant_add(c->watcher.process.started, FIRST_REPORT_TIME))))
+                problem_raise(to, &problem_compose_unusable,
+                              "haven-compose does not work; see 'journalctl -u havend'");
         if (json_get_string(report, "unusable")[0])
                 problem_raise(to, &problem_compose_unusable, "%s", json_get_string(report, "unusable"));
         if (json_get_string(report, "differs")[0])

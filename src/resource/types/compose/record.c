@@ -51,11 +51,16 @@ struct compose_record compose_read_record(const struct resource *r)
         return compose_parse_record(get_note(r, RECORD_NAME(r->config.name)));
 }
 
+bool compose_has_last_run_here(const struct resource *r, const struct compose_record *record)
+{
+        return !record->node[0] || strcmp(record->node, get_own_name(r)) == 0;
+}
+
 bool compose_is_current(const struct resource *r, const struct compose_record *record)
 {
         const char *acceptance = get_note(r, ACCEPTANCE_NAME(r->config.name));
 
-        return !record->node[0] || strcmp(record->node, get_own_name(r)) == 0 ||
+        return compose_has_last_run_here(r, record) ||
                (acceptance && strcmp(acceptance, ACCEPTANCE(get_own_name(r),
                                                             get_note(r, RECORD_NAME(r->config.name)))) == 0);
 }
