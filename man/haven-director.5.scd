@@ -60,6 +60,10 @@ The *quorum* of a virtual service is unrelated to that of the cluster. While the
 connections, and the healthy servers finish their open ones. After the recovery, the fallback server has 5 s to finish its own, except with
 UDP, *dh* and ldirectord files.
 
+When a server leaves the table, haven resets its TCP connections, even if their clients only wait; see *reset-connections* in
+*haven-groups*(5). With direct routing or a tunnel, the director does not see the replies. It therefore cannot tell a closed connection from
+one whose client has only finished sending, and resets neither. Such a client needs a timeout.
+
 # PERSISTENT AND UDP CLIENTS
 
 IPVS keeps a persistent client on its server for the *persistence* time, and a UDP client with a fixed source port for five minutes after
@@ -107,6 +111,13 @@ within three seconds, and repeats it every ten seconds while it is in use. For t
 A director that has been away gets all connections from the active one. A switchover or failback to it waits for that, for at most 30
 seconds. A director that stops sends them again, for at most half a second. After a move, open connections no longer prolong the
 *persistence* of their client.
+
+The kernel cannot change the server of a persistent client on a standby director. The standby therefore drops and requests again all entries
+of a server that has had weight 0: when the server returns to service, and before a switchover, which takes about two seconds longer. After
+a failover during a drain, the clients that had left the drained server are assigned anew.
+
+haven ignores the messages of other clusters' directors while all online nodes of the group run this release. The kernel's own protocol has
+no authentication, and adds every connection that arrives with the same *sync-id*.
 
 A connection that the new director does not know is reset. With the scheduler *sh* or *mh*, it survives if both directors happen to choose
 the same server, because haven sets *net.ipv4.vs.sloppy_tcp* and *sloppy_sctp* to *1*. See also _known-faults.md_.

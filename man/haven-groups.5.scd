@@ -73,11 +73,11 @@ order.
 	switch that filters source addresses. It then reports _connections-not-kept_ for a minute.
 
 *reset-connections* = *yes*|*no*
-	Whether haven resets the TCP connections that a failover or a restart has broken, so that clients that wait for a response reconnect
-	at once. The active node sends the connections to the group's virtual IPs, up to 262,144, to the other nodes within 250 ms. The new node
-	resets them when the service is ready, and logs their number. Connections that can continue are left alone: those that are kept or
-	resumed, and those that a director or conntrackd has taken over. Nodes with an earlier release do not take part. Tracking can
-	cost a very busy service 5% of its throughput. Default: yes.
+	Whether haven resets the TCP connections that a failover, a restart or the removal of a real server has broken, so that clients that
+	wait for a response reconnect at once. The active node sends the connections to the group's virtual IPs, up to 262,144, to the other
+	nodes within 250 ms. The new node resets them when the service is ready, and logs their number. Connections that can continue are left
+	alone: those that are kept or resumed, and those that a director or conntrackd has taken over. Nodes with an earlier release do not take
+	part. Tracking can cost a very busy service 5% of its throughput. Default: yes.
 
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.

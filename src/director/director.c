@@ -104,6 +104,18 @@ int director_build_desired_table(struct director *d)
         return error;
 }
 
+void director_note_removals(struct director *d, const struct lb_change_list *c)
+{
+        for (size_t i = 0; i < c->count; i++)
+                d->removal_count += c->change[i].type == CHANGE_SERVER_REMOVE ||
+                                    c->change[i].type == CHANGE_SERVICE_REMOVE;
+}
+
+uint32_t director_count_removed_servers(const struct director *d)
+{
+        return d->removal_count;
+}
+
 void director_report_changes(const struct director *d, const struct lb_change_list *c)
 {
         char text[CHANGE_TEXT_SIZE];

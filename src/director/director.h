@@ -49,6 +49,10 @@ struct director_setup {
         const char *checker_path; /* absolute path of haven-checker */
         const char *state_prefix; /* path prefix of the director's files in the run directory */
         struct sync_daemon sync;  /* connection synchronization; disabled if no interface is set */
+        /* With synchronization: the number that identifies this director's messages. The callback returns whether a
+         * message with `token` is from another director of the group. */
+        uint64_t sync_token;
+        bool (*is_peer_token)(void *user, uint64_t token);
         /* The director never runs on this node, so it starts neither health checks nor the IPVS connection
          * sync daemon. */
         bool never_active;
@@ -115,6 +119,9 @@ bool director_set_withdrawn(struct director *d, const struct ip *ip, bool withdr
 struct wait director_awaits_connections(struct director *d);
 /* Returns whether synchronization is configured, and does not reach this node. */
 bool director_lacks_connections(const struct director *d);
+
+/* Returns a number that changes whenever a real server has left the kernel's table, together with its connections. */
+uint32_t director_count_removed_servers(const struct director *d);
 
 /* Reports to `to` any problems that the director has on this node. Also starts the periodic check of whether
  * this standby node could take over, if that check is due. */

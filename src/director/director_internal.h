@@ -65,6 +65,12 @@ struct director_ipvs {
         bool has_served, is_handing_over;
         bool has_connections; /* A whole replay has arrived, and nothing has been missed since. */
         uint32_t parts;       /* of the running replay, if there was no gap */
+
+        /* persistence.c */
+        struct lb_table idle; /* the servers of persistent services that had weight 0 at the last review */
+        struct lb_table forgotten; /* the servers that are omitted while `forget_steps` is odd */
+        int forget_steps;
+        bool has_changed, is_switchover_due; /* Either one requests a review. */
 };
 
 struct director_nft {
@@ -82,9 +88,11 @@ struct director_nft {
         uint32_t generation;
         /* True if director.actual matches the kernel for as long as the table's digest equals `digest`. */
         bool cache_valid;
-        struct nft_job *job; /* the running haven-nft call, or NULL */
+        struct nft_job *job;         /* the running haven-nft call, or NULL */
+        struct nft_job *counter_job; /* runs beside `job`, so that it delays no change */
         enum nft_job_type job_type;
         uint32_t task_serial;          /* value of director.task_serial when the job was started */
+        instant counters_due;          /* the next periodic read of the counters */
         instant counters_requested_at; /* when the counters were last requested */
 };
 
@@ -119,6 +127,7 @@ struct director {
         char error_text[CHANGE_TEXT_SIZE + IPVS_ERROR_SIZE + 96];
         char forwarding_error[FORWARDING_ERROR_SIZE]; /* message if IP forwarding is disabled, or "" */
         instant verify_due;
+        uint32_t removal_count;
         instant counters_read_at; /* when the cached counters were read */
 
         const struct director_backend_ops *backend;
@@ -171,6 +180,8 @@ bool director_maintains_table(const struct director *d);
 /* Checks that IP forwarding is enabled if the table that has just been set up needs it. If not, notifies the
  * operator, but does not repeat an unchanged message. */
 void director_check_ip_forwarding(struct director *d);
+/* Updates `removal_count` for changes that the kernel has applied. */
+void director_note_removals(struct director *d, const struct lb_change_list *c);
 /* Logs changes that were made to the kernel's load balancing table, and passes them to the `on_change`
  * callback. */
 void director_report_changes(const struct director *d, const struct lb_change_list *c);
@@ -180,6 +191,13 @@ void director_report_changes(const struct director *d, const struct lb_change_li
 void director_begin_sync(struct director *d);
 void director_end_sync(struct ipvs_sync *s);
 void director_hand_connections_over(struct director *d);
+/* ipvs/backend.c */
+void director_restart_sync_daemons(struct director *d);
+
+/* ipvs/persistence.c. The steps must be far enough apart for the kernel to drop the entries of a removed server. The
+ * second function applies the current step to a standby's desired table. */
+void director_step_forgetting(struct director *d);
+void director_omit_forgotten_servers(const struct director *d, struct lb_table *t);
 
 /* Assigns a unique ID to each check of the plan. Returns an array sorted by ID that the caller frees, or NULL
  * if out of memory. */

@@ -113,10 +113,13 @@ static bool has_other_role(const struct director *d, size_t service, size_t chec
 /* Only TCP guarantees a reply. One connection without a reply can be the client's fault. */
 static bool lacks_replies(const struct director *d, const struct plan_service *p, const struct real_server *r)
 {
-        const struct virtual_service *s = lb_table_find_service(&d->ipvs.last_read, &p->service.key);
+        const struct lb_table *counted =
+                d->backend == &director_nft_backend ? &d->actual : &d->ipvs.last_read;
+        const struct virtual_service *s = lb_table_find_service(counted, &p->service.key);
 
-        r = s && s->key.protocol == IPPROTO_TCP ? lb_service_find_server(s, &r->ip, r->port) : NULL;
-        return r && r->forward == FORWARD_MASQ && r->weight > 0 && r->unanswered > 1;
+        r = s ? lb_service_find_server(s, &r->ip, r->port) : NULL;
+        return r && r->forward == FORWARD_MASQ && r->weight > 0 && r->unanswered > 1 &&
+               s->key.protocol == IPPROTO_TCP;
 }
 
 /* Raises a problem for each failed server of the service. A server that belongs to several services is listed

@@ -17,7 +17,7 @@ static void on_send(void *user, int node, const uint8_t *bytes, size_t n, bool i
         memcpy(sent, bytes, n);
 }
 
-static bool on_offer(void *user, const struct connection *id, bool is_orphan)
+static bool on_offer(void *user, int node, const struct connection *id, bool is_orphan)
 {
         assert(id->local_port && IN6_IS_ADDR_V4MAPPED(&id->local) == IN6_IS_ADDR_V4MAPPED(&id->peer));
         return id->peer_port % 2;

@@ -37,6 +37,15 @@ for first in range(1, 20000, 25):
     s.sendto(struct.pack("!BBHBBH", 0, 0, 8 + len(entries), 25, 1, 0) + entries, ("224.0.0.81", 8848))
     time.sleep(0.005)
 """
+# The active director of another pair, which has the same sync-id, completes a replay twice a second.
+OTHER_PAIR = """
+import socket, struct, time
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+s.setsockopt(socket.IPPROTO_IP, socket.IP_MULTICAST_IF, socket.inet_aton("192.168.7.11"))
+for _ in range(1200):
+    s.sendto(struct.pack("!BBHBBHQII4s", 0, 0, 28, 0, 1, 0, 7, 1, 5, b"HAVS"), ("224.0.0.81", 8848))
+    time.sleep(0.5)
+"""
 
 
 @pytest.fixture
@@ -50,10 +59,10 @@ def block_synchronization(site, guest):
 
 
 def wait_known(site, guest, with_clients=True):
-    """The kernel sends a new connection or persistent client within three seconds."""
+    """The kernel sends a new connection or persistent client within three seconds. A revoked assignment has the port FFFF."""
     def entries(g):
-        return set(g.run("""awk '/ESTABLISHED/ || %d && $3 == "0000" { print $2, $3, $6 }' /proc/net/ip_vs_conn""" % with_clients)
-                   .stdout.splitlines())
+        return set(g.run("""awk '/ESTABLISHED/ || %d && $3 == "0000" && $5 != "FFFF" { print $2, $3, $6 }' /proc/net/ip_vs_conn"""
+                         % with_clients).stdout.splitlines())
 
     other = site.guests[guest is site.guests[0]]
     wait_for(lambda: entries(other) <= entries(guest), 30, lambda: "%s knows %s" % (guest.name, entries(other) - entries(guest)))
@@ -138,6 +147,49 @@ def test_health_reports_faults_of_the_path_and_lost_connections_are_reset(keep):
         c.power_cut("web2")
         c.wait_group("front", "web1")
         assert site.call("verify", 10) == {"downloads reset": 20, "sessions reset": 20}
+
+
+def test_synchronization_ignores_another_pair_and_resumes_on_a_new_interface(keep):
+    create = ("ip link add sync link eth1 type macvlan; ip link set sync up\n"
+              "ip addr add 192.168.8.$([ $(hostname) = web1 ] && echo 1 || echo 2)/24 dev sync\n")
+    with Site(keep=keep) as site:
+        web1, web2 = site.guests
+        c = site.start_haven(guide_config().replace("sync-interface = eth1", "sync-interface = sync"), create, SLOW)
+        c.wait_group("front", "web1")
+        other = site.servers["one"].start("other-pair", "python3", "-c", OTHER_PAIR)
+        web1.run("ip link del sync")
+        wait_problem(c, "director-not-synchronized", node="web2")
+        other.stop()
+        assert re.search(r"director-token web1\0\d+ [0-9a-f]+\0", web2.run("tr -cd '\\0 -~' <%s/watch" % c["web2"].state_dir).stdout)
+        web1.run(create)
+        web2.run("ip link del sync\n" + create)
+        wait_cleared(c, "director-not-synchronized")
+        site.call("open", 5, 5)
+        wait_known(site, web2)
+
+
+def test_persistent_clients_stay_with_the_server_to_which_a_drain_has_sent_them(keep):
+    with Site(keep=keep) as site:
+        c = site.start_haven(guide_config(), timing=SLOW)
+        c.wait_group("front", "web1")
+        site.wait_served("one", "two")
+        wait_known(site, site.guests[1])
+        c.order("drain", "192.168.7.11")
+        site.wait_served("two")
+        c.order("undrain", "192.168.7.11")
+        wait_known(site, site.guests[1])
+        c.order("move", "front", "web2")
+        assert set(site.call("visit")) == {"two"}
+
+        # The former director has the clients' open connections too, and the move comes during the drain.
+        site.call("open", 10, 10)
+        c.order("move", "front", "web1")
+        c.order("drain", "192.168.7.12")
+        site.wait_served("one")
+        c.order("move", "front", "web2")
+        c.order("undrain", "192.168.7.12")
+        assert set(site.call("visit")) == {"one"}
+        assert site.call("verify", 60) == {"downloads alive": 10, "sessions alive": 10}
 
 
 def test_passive_ftp_continues_after_a_power_cut_and_the_failback(keep):

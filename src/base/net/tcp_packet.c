@@ -38,7 +38,7 @@ void tcp_packet_build(struct tcp_packet *p)
         writer_put_u16(&w, p->from_port);
         writer_put_u16(&w, p->to_port);
         writer_put_u32(&w, p->sequence);
-        writer_put_u32(&w, 0);
+        writer_put_u32(&w, p->acknowledgment);
         writer_put_u8(&w, TCP_HEADER_SIZE / 4 << 4);
         writer_put_u8(&w, p->flags);
         writer_put_u16(&w, p->flags & TH_RST ? 0 : 1024); /* The window. */

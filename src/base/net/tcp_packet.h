@@ -5,12 +5,12 @@
 
 #define TCP_PACKET_MAX 60
 
-/* The caller sets the fields up to `sequence`. The acknowledgment number is 0. */
+/* The caller sets the fields up to `acknowledgment`. */
 struct tcp_packet {
         struct ip from, to;
         uint16_t from_port, to_port;
         uint8_t flags; /* TH_* in netinet/tcp.h */
-        uint32_t sequence;
+        uint32_t sequence, acknowledgment;
         size_t size;
         uint8_t bytes[TCP_PACKET_MAX];
 };

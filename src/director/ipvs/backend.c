@@ -127,6 +127,14 @@ static void director_set_sync_daemon(struct director *d, enum sync_role role, bo
         d->ipvs.sync_error[role] = error;
 }
 
+void director_restart_sync_daemons(struct director *d)
+{
+        director_set_sync_daemon(d, SYNC_MASTER, false);
+        director_set_sync_daemon(d, SYNC_BACKUP, false);
+        director_set_sync_daemon(d, SYNC_BACKUP, true);
+        director_set_sync_daemon(d, SYNC_MASTER, d->active);
+}
+
 /* The kernel drops the connections of a removed server, and ties none to a server that is added later. */
 static void request_replay_for_added_servers(struct director *d, const struct lb_change_list *c)
 {
@@ -239,6 +247,7 @@ static void count_unanswered_connections(struct virtual_service *s, const struct
 static void update_cached_table(struct director *d)
 {
         d->error_text[0] = '\0';
+        d->ipvs.has_changed = true;
         d->plan_changed = false;
         d->ipvs.cache_valid = true;
         if (d->ipvs.uses_cache) {
@@ -286,6 +295,7 @@ static void complete_task(struct director *d)
         for (size_t i = 0; i < d->ipvs.changes.count && d->setup.on_change; i++)
                 d->setup.on_change(d->setup.user, &d->ipvs.changes.change[i]);
         request_replay_for_added_servers(d, &d->ipvs.changes);
+        director_note_removals(d, &d->ipvs.changes);
         d->ipvs.has_served = d->active = d->active || d->task == TASK_START;
         if (d->task == TASK_START || d->plan_changed) {
                 enable_sloppy_mode_if_hashing(d);
@@ -325,6 +335,8 @@ static void compute_changes(struct director *d)
         bool sweep = d->setup.remove_foreign_services && (d->active || d->task != TASK_VERIFY);
         int error = director_build_desired_table(d);
 
+        if (!d->active && d->task != TASK_START)
+                director_omit_forgotten_servers(d, &d->desired);
         if (!error && d->ipvs.uses_cache)
                 error = record_planned_services_as_owned(d);
         if (!error)
@@ -513,6 +525,8 @@ static void finish_batch(struct director *d, struct update_batch *batch, bool ma
         if (made)
                 director_report_changes(d, &batch->changes);
         request_replay_for_added_servers(d, &batch->changes);
+        director_note_removals(d, &batch->changes);
+        d->ipvs.has_changed |= batch->count > 0;
         for (size_t i = 0; i < batch->count; i++) {
                 lb_service_free_servers(made ? batch->service[i].actual : &batch->service[i].wanted);
                 if (made)
@@ -533,6 +547,10 @@ static void maintain_table(struct director *d)
         size_t i = 0;
         int error = 0;
 
+        if (d->ipvs.forget_steps && !d->active) { /* The next step updates the whole table. */
+                d->verify_due = instant_add(d->now, TABLE_VERIFY_INTERVAL);
+                return;
+        }
         while (s.count < UPDATE_BATCH_SIZE && !error && (i = farm_pop_changed_service(d->farm)) != SIZE_MAX)
                 error = add_service_to_batch(d, i, &s);
         d->changes_pending = s.count == UPDATE_BATCH_SIZE;
@@ -606,6 +624,8 @@ static void free_backend(struct director *d)
         if (d->ipvs.sync)
                 director_end_sync(d->ipvs.sync);
         ipvs_close(&d->ipvs.kernel);
+        lb_table_free(&d->ipvs.idle);
+        lb_table_free(&d->ipvs.forgotten);
         lb_change_list_free(&d->ipvs.changes);
         lb_table_free(&d->ipvs.owned);
         lb_table_free(&d->ipvs.last_read);

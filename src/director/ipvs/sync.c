@@ -7,6 +7,7 @@
 #include "base/handle.h"
 #include "base/text.h"
 #include "director/director_internal.h"
+#include "director/ipvs/connection_list.h"
 
 #include <linux/filter.h>
 #include <linux/ip_vs.h>
@@ -18,7 +19,7 @@
 #define MAGIC           0x48415653U /* "HAVS" */
 #define MESSAGE_MAX     1024        /* Every backup daemon accepts this size. */
 #define HEADER_SIZE     8
-#define TRAILER_SIZE    12
+#define TRAILER_SIZE    20
 #define ENTRY_SIZE(ip)  (24 + 3 * (ip))
 #define BEACON_INTERVAL span_ms(500) /* Also limits the replay of a stop, during which no node serves. */
 #define SILENCE_LIMIT   span_s(2)
@@ -32,34 +33,19 @@ struct ipvs_sync {
         struct loop_watch *watch;
         struct worker_thread *worker;
         int fd;
+        unsigned ifindex; /* of the interface when it last existed */
         uint8_t id;
+        uint64_t token;
         struct sockaddr_in group;
         struct lb_table table; /* belongs to the worker while it is busy */
         atomic_bool canceled;
         bool is_awaited;
         instant heard_until, active_until; /* when any other director, and an active one, count as silent */
         instant wait_until;
+        instant switchover_until; /* A later wait belongs to another switchover. */
 };
 
-struct entry {
-        char protocol[8], state[16];
-        struct ip client, server;
-        struct lb_service_key key;
-        uint16_t client_port, server_port;
-        unsigned expires_s;
-};
-
-/* The kernel prints an IPv4 address as a hexadecimal number. */
-static struct ip parse_address(const char *text)
-{
-        struct ip ip = {.family = AF_INET};
-
-        if (ip_parse(text, &ip) < 0)
-                writer_put_u32(&(struct writer){ip.bytes, ip.bytes + 4}, (uint32_t)strtoul(text, NULL, 16));
-        return ip;
-}
-
-static const struct real_server *find_server(const struct virtual_service *s, const struct entry *e)
+static const struct real_server *find_server(const struct virtual_service *s, const struct ipvs_connection *e)
 {
         for (size_t i = 0; s && i < s->count; i++)
                 if (ip_equal(&s->server[i].ip, &e->server))
@@ -68,7 +54,7 @@ static const struct real_server *find_server(const struct virtual_service *s, co
 }
 
 /* Searches like the kernel: the port, FTP, and all ports. Only a template shows its firewall mark. */
-static const struct virtual_service *find_service(const struct lb_table *t, const struct entry *e)
+static const struct virtual_service *find_service(const struct lb_table *t, const struct ipvs_connection *e)
 {
         const uint16_t ports[] = {e->key.port, 21, 0};
         struct lb_service_key key = e->key;
@@ -85,23 +71,6 @@ static const struct virtual_service *find_service(const struct lb_table *t, cons
         return s;
 }
 
-static bool parse_entry(const char *line, struct entry *e)
-{
-        char client[IP_TEXT_SIZE], virtual[IP_TEXT_SIZE], server[IP_TEXT_SIZE];
-
-        if (sscanf(line, "%7s %45s %hx %45s %hx %45s %hx %15s %u", e->protocol, client, &e->client_port,
-                   virtual, &e->key.port, server, &e->server_port, e->state, &e->expires_s) != 9)
-                return false;
-        e->client = parse_address(client);
-        e->server = parse_address(server);
-        e->key.ip = parse_address(virtual);
-        e->key.family = e->client.family;
-        for (size_t i = 0; i < 3; i++)
-                if (strcmp(e->protocol, (const char *[]){"TCP", "UDP", "SCTP"}[i]) == 0)
-                        e->key.protocol = (uint8_t[]){IPPROTO_TCP, IPPROTO_UDP, IPPROTO_SCTP}[i];
-        return e->server.family == e->client.family;
-}
-
 /* Converts a line of /proc/net/ip_vs_conn, unless the connection is closed or has no server in the table. An entry without
  * a client port is a template, which records a persistent client. */
 static bool put_entry(struct writer *w, const char *line, const struct lb_table *table)
@@ -110,8 +79,8 @@ static bool put_entry(struct writer *w, const char *line, const struct lb_table 
                                           [FORWARD_TUNNEL] = IP_VS_CONN_F_TUNNEL | IP_VS_CONN_F_NOOUTPUT};
         /* The states that are sent, by the kernel's numbers. SCTP is established in state 8. */
         static const char *const states[] = {"NONE UDP", "ESTABLISHED ASSURED", "", "SYN_RECV", "FIN_WAIT"};
-        struct entry e = {0};
-        const struct virtual_service *s = parse_entry(line, &e) ? find_service(table, &e) : NULL;
+        struct ipvs_connection e = {0};
+        const struct virtual_service *s = ipvs_parse_connection(line, &e) ? find_service(table, &e) : NULL;
         const struct real_server *r = find_server(s, &e);
         uint16_t state = 0;
 
@@ -142,6 +111,7 @@ static bool put_entry(struct writer *w, const char *line, const struct lb_table 
 static void send_message(const struct ipvs_sync *s, uint8_t *message, struct writer *w, uint8_t count,
                          uint32_t part, uint32_t flags)
 {
+        writer_put_u64(w, s->token);
         writer_put_u32(w, part);
         writer_put_u32(w, flags);
         writer_put_u32(w, MAGIC);
@@ -180,7 +150,7 @@ static void send_connections(const struct ipvs_sync *s, FILE *list)
 
 static void replay(void *user)
 {
-        auto_fclose FILE *list = file_open_stream("/proc/net/ip_vs_conn");
+        auto_fclose FILE *list = file_open_stream(IPVS_CONNECTION_LIST);
 
         send_connections(user, list);
 }
@@ -223,13 +193,27 @@ static bool wants_replay(const struct ipvs_sync *s)
         return !s->d->active && !s->d->ipvs.has_connections && instant_before(instant_now(), s->active_until);
 }
 
+static bool must_wait(const struct ipvs_sync *s)
+{
+        const struct director_ipvs *v = &s->d->ipvs;
+
+        return (!v->has_connections || v->forget_steps || v->is_switchover_due) && !s->d->active &&
+               instant_before(instant_now(), instant_min(s->active_until, s->wait_until));
+}
+
 struct wait director_awaits_connections(struct director *d)
 {
         struct ipvs_sync *s = d->ipvs.sync;
 
         if (!s)
                 return NO_WAIT;
-        s->is_awaited = wants_replay(s) && instant_before(instant_now(), s->wait_until);
+        if (instant_reached(instant_now(), s->switchover_until)) {
+                d->ipvs.is_switchover_due = true;
+                s->switchover_until = instant_add(instant_now(), SWITCHOVER_WAIT);
+                if (d->ipvs.forget_steps == 0)
+                        director_step_forgetting(d);
+        }
+        s->is_awaited = must_wait(s);
         return s->is_awaited ? (struct wait){s->wait_until, "the director has received the open connections"}
                              : NO_WAIT;
 }
@@ -263,18 +247,25 @@ static void on_message(struct ipvs_sync *s, uint32_t part, uint32_t flags)
         v->has_connections = (v->has_connections && !was_silent) || (v->parts && flags & LAST_PART);
 }
 
+/* A message of release 0.5.0 has no token, so other bytes take its place. */
+static void handle_datagram(struct ipvs_sync *s, const uint8_t *message, size_t n)
+{
+        struct reader r = {message + n - TRAILER_SIZE, message + n};
+        uint64_t token = reader_get_u64(&r);
+        uint32_t part = reader_get_u32(&r);
+
+        if (message[1] == s->id && s->d->setup.is_peer_token(s->d->setup.user, token))
+                on_message(s, part, reader_get_u32(&r));
+}
+
 static void on_readable(void *user, int events)
 {
         struct ipvs_sync *s = user;
         uint8_t message[MESSAGE_MAX];
         ssize_t n;
 
-        for (int i = 0; i < 64 && (n = recv(s->fd, message, sizeof(message), 0)) >= TRAILER_SIZE; i++) {
-                struct reader r = {message + n - TRAILER_SIZE, message + n};
-                uint32_t part = reader_get_u32(&r);
-                if (message[1] == s->id)
-                        on_message(s, part, reader_get_u32(&r));
-        }
+        for (int i = 0; i < 64 && (n = recv(s->fd, message, sizeof(message), 0)) >= TRAILER_SIZE; i++)
+                handle_datagram(s, message, (size_t)n);
 }
 
 /* The socket shares its port with the backup daemon. The filter accepts only messages that end with MAGIC. */
@@ -285,7 +276,7 @@ static void open_socket(struct ipvs_sync *s, const char *device)
                 {BPF_LD | BPF_IND}, {BPF_JMP | BPF_JEQ, 0, 1, MAGIC}, {BPF_RET, .k = UINT32_MAX},
                 {BPF_RET}};
         const struct sock_fprog filter = {ARRAY_SIZE(code), code};
-        const struct ip_mreqn group = {s->group.sin_addr, .imr_ifindex = (int)if_nametoindex(device)};
+        const struct ip_mreqn group = {s->group.sin_addr, .imr_ifindex = (int)s->ifindex};
         auto_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (fd != -1 && setsockopt(fd, SOL_SOCKET, SO_BINDTODEVICE, device, IPVS_IFNAME_SIZE) == 0 &&
@@ -298,19 +289,42 @@ static void open_socket(struct ipvs_sync *s, const char *device)
                 s->fd = take_fd(&fd);
 }
 
+/* This socket and those of the kernel's daemons are bound to the index of the interface. */
+static void follow_interface(struct ipvs_sync *s)
+{
+        unsigned ifindex = if_nametoindex(s->d->setup.sync.interface);
+
+        if (!ifindex || worker_is_busy(s->worker))
+                return;
+        if (s->ifindex && ifindex != s->ifindex) {
+                loop_watch_free(s->watch);
+                s->watch = NULL;
+                cleanup_close(&s->fd);
+                s->fd = -1;
+                director_restart_sync_daemons(s->d);
+        }
+        s->ifindex = ifindex;
+        if (!s->watch)
+                open_socket(s, s->d->setup.sync.interface);
+}
+
 static void on_timer(void *user)
 {
         struct ipvs_sync *s = user;
         struct director *d = s->d;
 
-        if (!s->watch)
-                open_socket(s, d->setup.sync.interface);
+        follow_interface(s);
         end_handover(s);
+        director_step_forgetting(d);
+        if (d->active)
+                s->switchover_until = INSTANT_LONG_AGO;
         send_beacon(s, d->active ? FROM_ACTIVE : wants_replay(s) ? WANTS_REPLAY : 0);
-        if (s->is_awaited && !director_awaits_connections(d).reason[0])
+        if (s->is_awaited && !must_wait(s)) {
+                s->is_awaited = false;
                 d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE,
                                   d->ipvs.has_connections ? "has received the open connections"
                                                           : "no longer waits for the open connections");
+        }
 }
 
 static void release(void *user)
@@ -332,6 +346,7 @@ void director_begin_sync(struct director *d)
         *s = (struct ipvs_sync){.d = d,
                                 .fd = -1,
                                 .id = d->setup.sync.id,
+                                .token = d->setup.sync_token,
                                 .group = {AF_INET, htons(8848), {htonl(0xe0000051) /* 224.0.0.81 */}}};
         if (!(s->timer = loop_timer_new(d->setup.loop, on_timer, s)) || worker_new(&work, &s->worker) < 0) {
                 loop_timer_free(s->timer);

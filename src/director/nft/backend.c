@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #define HELPER_PROGRAM "haven-nft"
-/* Traffic counters are read from nftables only on demand. After a call of director_read_table(), they are
+/* Traffic counters are read from nftables every TABLE_VERIFY_INTERVAL. After a call of director_read_table(), they are
  * refreshed every COUNTER_REFRESH_INTERVAL until COUNTER_REFRESH_DURATION has passed. */
 #define COUNTER_REFRESH_INTERVAL span_s(1)
 #define COUNTER_REFRESH_DURATION span_s(5)
@@ -115,9 +115,7 @@ static void start_helper_job(struct director *d, enum nft_job_type what, const c
 
         d->nft.job_type = what;
         d->nft.task_serial = d->task_serial;
-        if (error && what == NFT_JOB_READ_COUNTERS)
-                d->counters_read_at = instant_now(); /* Try again at the next interval. */
-        else if (error == -ENOENT && d->task == TASK_STOP && d->actual.count == 0)
+        if (error == -ENOENT && d->task == TASK_STOP && d->actual.count == 0)
                 director_finish_task(d, DIRECTOR_EV_STOPPED,
                                      ""); /* Without haven-nft, nothing was ever set up. */
         else if (error == -ENOENT)
@@ -182,16 +180,24 @@ static void copy_counters(const struct lb_table *from, struct lb_table *to)
                         r->active = was->active;
                         r->inactive = was->inactive;
                         r->traffic = was->traffic;
+                        r->unanswered = r->weight ? was->unanswered : 0;
                 }
         }
 }
 
 static void update_cached_table(struct director *d)
 {
+        struct lb_change_list c = {0};
+
+        if (lb_table_diff(&d->desired, &d->actual, &d->actual, false, &c) == 0)
+                director_note_removals(d, &c);
+        lb_change_list_free(&c);
         copy_counters(&d->actual, &d->desired);
         lb_table_free(&d->actual);
         d->actual = d->desired;
         d->desired = (struct lb_table){0};
+        if (!d->nft.cache_valid)
+                d->nft.counters_due = instant_add(instant_now(), TABLE_VERIFY_INTERVAL);
         d->nft.cache_valid = true;
 }
 
@@ -353,15 +359,17 @@ static void parse_counter_line(const struct named_server *all, size_t count, con
 {
         struct named_server sought = {0};
         unsigned long long made;
-        unsigned active, inactive;
+        unsigned active, inactive, unanswered = 0;
 
-        if (sscanf(line, "%127s %llu %u %u", sought.name, &made, &active, &inactive) != 4)
+        if (sscanf(line, "%127s %llu %u %u %u", sought.name, &made, &active, &inactive, &unanswered) < 4)
                 return;
         const struct named_server *one = bsearch(&sought, all, count, sizeof(*all), compare_by_name);
         if (!one)
                 return;
         struct traffic_counters *t = &one->server->traffic;
-        t->connections_s = ms && made >= t->connections ? (made - t->connections) * 1000 / ms : 0;
+        uint64_t added = ms && made >= t->connections ? made - t->connections : 0;
+        t->connections_s = added ? added * 1000 / ms : 0;
+        one->server->unanswered = added > unanswered ? 0 : one->server->unanswered + added;
         t->connections = made;
         one->server->active = active;
         one->server->inactive = inactive;
@@ -392,6 +400,23 @@ static void handle_counter_output(struct director *d, const char *text)
         d->counters_read_at = now;
 }
 
+static void on_counters_read(void *user, int error, const char *text)
+{
+        struct director *d = user;
+
+        d->nft.counter_job = NULL;
+        handle_counter_output(d, error ? "" : text);
+        director_reschedule(d);
+}
+
+static void start_counter_job(struct director *d)
+{
+        d->nft.counters_due = instant_add(instant_now(), TABLE_VERIFY_INTERVAL);
+        if (nft_job_start(d->setup.loop, d->nft.program, d->nft.table, NFT_JOB_READ_COUNTERS, NULL, 0,
+                          on_counters_read, d, &d->nft.counter_job) < 0)
+                d->counters_read_at = instant_now(); /* Try again at the next interval. */
+}
+
 /* --- event loop steps --- */
 
 static void on_job_finished(void *user, int error, const char *text)
@@ -402,12 +427,7 @@ static void on_job_finished(void *user, int error, const char *text)
 
         d->now = instant_now();
         d->nft.job = NULL;
-        if (d->nft.job_type == NFT_JOB_READ_COUNTERS) {
-                if (!error)
-                        handle_counter_output(d, text);
-                else
-                        d->counters_read_at = instant_now();
-        } else if (late) {
+        if (late) {
                 /* The director began another task while haven-nft was running, so the result of this call is
                  * discarded. If the call might have changed the table, the cached copy is invalid. */
                 d->nft.cache_valid = d->nft.cache_valid && d->nft.job_type == NFT_JOB_READ_DIGEST;
@@ -453,9 +473,9 @@ static instant counter_refresh_deadline(const struct director *d)
         instant end = instant_add(d->nft.counters_requested_at, COUNTER_REFRESH_DURATION),
                 due = instant_add(d->counters_read_at, COUNTER_REFRESH_INTERVAL);
 
-        if (!d->nft.cache_valid || !instant_reached(end, due))
+        if (!d->nft.cache_valid || d->nft.counter_job)
                 return INSTANT_NEVER;
-        return due;
+        return instant_reached(end, due) ? due : d->nft.counters_due;
 }
 
 static instant verify_after_change_deadline(const struct director *d)
@@ -496,7 +516,7 @@ static void maintain_table(struct director *d)
                 if (build_desired_table(d))
                         apply_changes(d);
         } else if (instant_reached(now, counter_refresh_deadline(d))) {
-                start_helper_job(d, NFT_JOB_READ_COUNTERS, NULL, 0);
+                start_counter_job(d);
         }
 }
 
@@ -525,6 +545,7 @@ static int read_table(struct director *d, struct lb_table *ret_table, size_t *re
 static void free_backend(struct director *d)
 {
         nft_job_free(d->nft.job);
+        nft_job_free(d->nft.counter_job);
         stop_listening(d);
 }
 

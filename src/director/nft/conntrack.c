@@ -1,6 +1,7 @@
 /* Scans the kernel's conntrack table over netlink for haven-nft. See conntrack.h. */
 #include "director/nft/conntrack.h"
 
+#include "base/file.h"
 #include "director/nft/digest.h"
 
 #include <errno.h>
@@ -11,6 +12,9 @@
 #include <linux/netfilter/nfnetlink_conntrack.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* How long a connection without a reply counts. The director reads the counters more often. */
+#define UNANSWERED_AGE_MAX_S 15
 
 /* One direction of a connection (a conntrack tuple). */
 struct conntrack_tuple {
@@ -24,6 +28,7 @@ struct conntrack_scan {
         struct mnl_socket *socket, *delete_socket;
         struct nft_server_connections *list;
         size_t count;
+        long long handshake_timeout_s;
 };
 
 static int compare_key_to_name(const void *name, const void *one)
@@ -124,7 +129,7 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
         const struct nfgenmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *a, *original = NULL, *zone = NULL;
         struct conntrack_tuple asked = {0}, answered = {0};
-        uint32_t status = 0;
+        uint32_t status = 0, timeout_s = 0;
         uint8_t state = TCP_CONNTRACK_NONE;
         struct lb_service_key key = {0};
         char name[NFT_OBJECT_NAME_SIZE];
@@ -138,6 +143,7 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
                         break;
                 case CTA_TUPLE_REPLY: parse_tuple(a, &answered); break;
                 case CTA_STATUS: status = ntohl(mnl_attr_get_u32(a)); break;
+                case CTA_TIMEOUT: timeout_s = ntohl(mnl_attr_get_u32(a)); break;
                 case CTA_PROTOINFO: state = parse_tcp_state(a); break;
                 case CTA_ZONE: zone = a; break;
                 }
@@ -161,6 +167,8 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
                 bsearch(name, scan->list, scan->count, sizeof(*scan->list), compare_key_to_name);
         if (!c)
                 return MNL_CB_OK;
+        c->unanswered += state == TCP_CONNTRACK_SYN_SENT && !(status & IPS_SEEN_REPLY) &&
+                         scan->handshake_timeout_s - timeout_s <= UNANSWERED_AGE_MAX_S;
         if (c->flush)
                 delete_connection(scan, (sa_family_t)head->nfgen_family, original, zone);
         else if (asked.protocol == IPPROTO_TCP ? state == TCP_CONNTRACK_ESTABLISHED
@@ -202,6 +210,9 @@ int nft_conntrack_scan(struct nft_server_connections *list, size_t count)
                                       .delete_socket = open_netlink_socket(),
                                       .list = list,
                                       .count = count};
+
+        scan.handshake_timeout_s =
+                file_read_number("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent", 120);
         int error = scan.socket && scan.delete_socket ? dump_connections(&scan) : -errno;
 
         if (scan.socket)

@@ -9,6 +9,7 @@ struct nft_server_connections {
         /* `active` counts established connections. `inactive` counts the rest: opening, closing, and UDP
          * without a reply. */
         unsigned long active, inactive;
+        unsigned long unanswered; /* TCP connections that have just been opened, and have had no reply */
         bool flush;
 };
 

@@ -8,7 +8,7 @@
  *            `look`. The first input line has "nothing", "whole" or "changes", and 1 or 0 for whether
  *            to masquerade. The desired table follows, and for "changes" the current one (protocol.h).
  *   look     Prints "digest HEX GENERATION" (digest.h), or "none" if the table does not exist.
- *   counts   Prints "NAME CONNECTIONS ACTIVE INACTIVE" for each server (ruleset.h).
+ *   counts   Prints "NAME CONNECTIONS ACTIVE INACTIVE UNANSWERED" for each server (ruleset.h).
  *
  * On failure, the program prints one line to standard output and exits with status 1. */
 #include "base/array.h"
@@ -208,7 +208,8 @@ static int print_server_counters(const json_t *all, const char *table)
                 for (size_t i = 0; i < count; i++) {
                         const struct nft_server_connections *c =
                                 bsearch(&list[i], sorted, count, sizeof(*sorted), compare_names);
-                        printf("%s %lu %lu %lu\n", c->name, made[i], c->active, c->inactive);
+                        printf("%s %lu %lu %lu %lu\n", c->name, made[i], c->active, c->inactive,
+                               c->unanswered);
                 }
         }
         free(list);

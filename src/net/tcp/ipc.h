@@ -10,6 +10,8 @@
 #include "config/maximums.h"
 #include "net/heartbeat/key.h"
 
+#include <assert.h>
+
 #define TCP_CORE_FD 3
 /* A netfilter socket. haven-core requests the conntrack table on it, which needs CAP_NET_ADMIN. */
 #define TCP_CONNTRACK_FD 4
@@ -34,6 +36,8 @@ struct tcp_setup {
                 struct ip ip;
                 int group;
                 bool is_translated; /* See alias.h. */
+                /* The group has an IPVS director, whose servers might reply without passing this node. */
+                bool is_balanced;
         } address[VIRTUAL_IPS_MAX];
 };
 
@@ -44,9 +48,13 @@ enum tcp_role {
         TCP_ROLE_READY,    /* Also reset the connections that cannot continue. */
 };
 
+static_assert(NODES_MAX <= 16, "a set of nodes has 16 bits");
+
 struct tcp_group {
         instant started;     /* Changes with each start or restart on this node. */
-        uint64_t recipients; /* Bit i: node i gets the connections that this node knows. */
+        uint16_t recipients; /* Bit i: node i gets the connections that this node knows. */
+        uint16_t keepers;    /* Bit i: node i, which is neither this node nor the owner, keeps connections. */
+        uint32_t removals;   /* Changes when a director of the group has removed a real server. */
         /* A node that has served the group for so long that only its own list still matters, or -1. */
         int settled_on;
         enum tcp_role role;

@@ -16,6 +16,7 @@
 #include <linux/sock_diag.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define DUMP_BUFFER_SIZE  32768
 #define CONNTRACK_TIMEOUT span_s(1)
@@ -169,17 +170,20 @@ static struct in6_addr parse_ipvs_address(const char *text)
 static bool scan_ipvs(struct scan *scan)
 {
         auto_fclose FILE *file = fopen("/proc/net/ip_vs_conn", "re");
-        char line[512], peer[IP_TEXT_SIZE], local[IP_TEXT_SIZE];
+        char line[512], peer[IP_TEXT_SIZE], local[IP_TEXT_SIZE], state[16];
         struct connection id;
 
         if (!file)
                 return errno == ENOENT;
         while (fgets(line, sizeof(line), file)) {
-                if (sscanf(line, "TCP %45s %hx %45s %hx", peer, &id.peer_port, local, &id.local_port) != 4)
+                if (sscanf(line, "TCP %45s %hx %45s %hx %*s %*x %15s", peer, &id.peer_port, local,
+                           &id.local_port, state) != 5)
                         continue;
                 id.peer = parse_ipvs_address(peer);
                 id.local = parse_ipvs_address(local);
-                scan->on_connection(scan->user, &id, SCAN_FORWARDED);
+                scan->on_connection(scan->user, &id,
+                                    SCAN_FORWARDED |
+                                            (strcmp(state, "ESTABLISHED") == 0 ? SCAN_OBSERVABLE : 0));
         }
         return !ferror(file);
 }

@@ -38,15 +38,20 @@ int segment_sender_open(struct segment_sender *s)
         return s->routes ? 0 : -errno;
 }
 
-static void build_packet(const struct connection *id, uint8_t flags, uint32_t sequence,
-                         struct tcp_packet *ret_packet)
+struct header {
+        uint8_t flags;
+        uint32_t sequence, acknowledgment;
+};
+
+static void build_packet(const struct connection *id, struct header h, struct tcp_packet *ret_packet)
 {
         *ret_packet = (struct tcp_packet){.from = connection_unpack_address(&id->local),
                                           .to = connection_unpack_address(&id->peer),
                                           .from_port = id->local_port,
                                           .to_port = id->peer_port,
-                                          .flags = flags,
-                                          .sequence = sequence};
+                                          .flags = h.flags,
+                                          .sequence = h.sequence,
+                                          .acknowledgment = h.acknowledgment};
         tcp_packet_build(ret_packet);
 }
 
@@ -126,14 +131,13 @@ static bool find_next_hop(struct segment_sender *s, const struct tcp_packet *p, 
 }
 
 /* Bypasses netfilter, but not the lease filter. Returns false if the next hop is unknown. */
-static bool send_to_next_hop(struct segment_sender *s, const struct connection *id, uint8_t flags,
-                             uint32_t sequence)
+static bool send_to_next_hop(struct segment_sender *s, const struct connection *id, struct header h)
 {
         const struct connection addresses = {.local = id->local, .peer = id->peer};
         instant now = instant_now();
         struct tcp_packet p;
 
-        build_packet(id, flags, sequence, &p);
+        build_packet(id, h, &p);
         if (instant_reached(now, s->hop_until) || memcmp(&addresses, &s->hop_of, sizeof(addresses)) != 0) {
                 if (!find_next_hop(s, &p, (struct sockaddr_ll *)&s->hop))
                         return false;
@@ -145,28 +149,26 @@ static bool send_to_next_hop(struct segment_sender *s, const struct connection *
 }
 
 /* Returns -EPERM if netfilter drops the segment. */
-static int send_routed(struct segment_sender *s, const struct connection *id, uint8_t flags,
-                       uint32_t sequence)
+static int send_routed(struct segment_sender *s, const struct connection *id, struct header h)
 {
         struct tcp_packet p;
 
-        build_packet(id, flags, sequence, &p);
+        build_packet(id, h, &p);
         return vrf_send(s->raw[p.to.family == AF_INET6], vrf_for_local_address(&p.from), &p.from, &p.to,
                         p.bytes, p.size);
 }
 
 /* The IP layer is preferred, because it resolves neighbors and applies IPsec. */
-static void send_segment(struct segment_sender *s, const struct connection *id, uint8_t flags,
-                         uint32_t sequence)
+static void send_segment(struct segment_sender *s, const struct connection *id, struct header h)
 {
         struct connection discard = *id;
 
-        if (send_routed(s, id, flags, sequence) != -EPERM || send_to_next_hop(s, id, flags, sequence))
+        if (send_routed(s, id, h) != -EPERM || send_to_next_hop(s, id, h))
                 return;
         /* A firewall is more likely to pass a SYN, which makes the kernel resolve the next hop for the next
          * attempt. */
         discard.peer_port = DISCARD_PORT;
-        (void)send_routed(s, &discard, TH_SYN, 0);
+        (void)send_routed(s, &discard, (struct header){.flags = TH_SYN});
 }
 
 /* The firewall of a Linux client passes a SYN-ACK, but mostly not an ACK outside the window. On the other hand,
@@ -174,11 +176,13 @@ static void send_segment(struct segment_sender *s, const struct connection *id, 
  * which would record the connection without its NAT and thus break it. */
 void segment_send_probe(struct segment_sender *s, const struct connection *id, unsigned attempt)
 {
-        if (attempt < 2 || attempt % 2 == 1 || !send_to_next_hop(s, id, TH_ACK, 0))
-                send_segment(s, id, TH_SYN | TH_ACK, 0);
+        if (attempt < 2 || attempt % 2 == 1 || !send_to_next_hop(s, id, (struct header){.flags = TH_ACK}))
+                send_segment(s, id, (struct header){.flags = TH_SYN | TH_ACK});
 }
 
-void segment_send_reset(struct segment_sender *s, const struct connection *id, uint32_t sequence)
+/* While another node keeps connections, the lease filter passes only resets with the ACK flag. */
+void segment_send_reset(struct segment_sender *s, const struct connection *id, uint32_t sequence,
+                        uint32_t acknowledgment)
 {
-        send_segment(s, id, TH_RST, sequence);
+        send_segment(s, id, (struct header){TH_RST | TH_ACK, sequence, acknowledgment});
 }

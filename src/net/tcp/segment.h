@@ -18,7 +18,8 @@ int segment_sender_open(struct segment_sender *s);
 /* Sends a segment with sequence numbers of zero. A client that has the connection discards the segment, and
  * answers with the true numbers. Any other client answers with a reset. `attempt` counts from 0. */
 void segment_send_probe(struct segment_sender *s, const struct connection *id, unsigned attempt);
-void segment_send_reset(struct segment_sender *s, const struct connection *id, uint32_t sequence);
+void segment_send_reset(struct segment_sender *s, const struct connection *id, uint32_t sequence,
+                        uint32_t acknowledgment);
 
 /* Returns a nonblocking raw socket with large buffers, or a negative errno. */
 int segment_open_raw_socket(int family, int protocol);

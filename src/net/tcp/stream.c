@@ -255,7 +255,7 @@ static void accept_session(struct stream *s, uint64_t session)
 {
         for (uint32_t slot = 0; slot < s->in.used; slot++)
                 if (s->in.list[slot].local_port)
-                        s->setup.offer(s->setup.user, &s->in.list[slot], true);
+                        s->setup.offer(s->setup.user, s->setup.node, &s->in.list[slot], true);
         if (s->in.list)
                 munmap(s->in.list, LIST_SIZE);
         s->in = (typeof(s->in)){.session = session, .token = random_id()};
@@ -290,7 +290,7 @@ static void handle_changes(struct stream *s, const struct header *h, struct read
         s->in.next++;
         while (s->in.list && reader_remaining(r) > 0) {
                 uint32_t slot = get_record(r, &id);
-                if (id.local_port && s->setup.offer(s->setup.user, &id, false))
+                if (id.local_port && s->setup.offer(s->setup.user, s->setup.node, &id, false))
                         id.local_port = 0;
                 s->in.list[slot] = id;
                 if (slot >= s->in.used)

@@ -18,7 +18,7 @@ struct stream_setup {
         void (*send)(void *user, int node, const uint8_t *bytes, size_t n, bool is_retry);
         /* Offers a connection of the other node. If the result is true, the stream does not keep it.
          * `is_orphan` means that the other node has begun a new list, so the stream is discarding the old one. */
-        bool (*offer)(void *user, const struct connection *id, bool is_orphan);
+        bool (*offer)(void *user, int node, const struct connection *id, bool is_orphan);
         void *user;
         int node;
 };

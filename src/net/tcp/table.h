@@ -29,11 +29,12 @@ struct table_entry {
         uint32_t next; /* The next slot of the bucket or the free list, plus one. */
         /* When an open connection was last seen. In the later states, when its next segment is due. */
         instant at;
-        uint32_t sequence; /* The sequence number that the client expects, once it has answered. */
+        uint32_t sequence, acknowledgment; /* The numbers that the client expects, once it has answered. */
         uint8_t state, group, probes;
         bool is_forwarded : 1; /* The kernel passes the connection on to another host or a container. */
         bool is_closing : 1;   /* The server has closed its socket, which may still have data to send. */
         bool is_counted : 1;
+        bool has_replies : 1; /* The server's segments pass this node. */
 };
 
 #define TABLE_BUCKETS 65536

@@ -39,6 +39,17 @@ int tap_open(struct tap *t, const struct tcp_setup *setup)
         return t->ring == MAP_FAILED ? -errno : 0;
 }
 
+/* Returns the flags that make an incoming segment pass the filter. */
+static uint32_t incoming_flags(const struct tcp_setup *setup, bool with_answers)
+{
+        uint32_t flags = with_answers ? TH_RST | TH_ACK : TH_RST;
+
+        for (size_t i = 0; i < setup->address_count; i++)
+                if (setup->address[i].is_balanced)
+                        flags |= TH_SYN | TH_FIN;
+        return flags;
+}
+
 /* The filter keeps the TCP flags in M[0] and the source in M[1]. It compares only the last four bytes of an
  * address. */
 static int attach_filter(const struct tap *t, bool with_answers)
@@ -75,7 +86,7 @@ static int attach_filter(const struct tap *t, bool with_answers)
                 BPF_STMT(BPF_LD | BPF_MEM, 0),
                 BPF_JUMP(BPF_JMP | BPF_JSET, TH_SYN | TH_FIN | TH_RST, 3, 2),
                 BPF_STMT(BPF_LD | BPF_MEM, 0),
-                BPF_JUMP(BPF_JMP | BPF_JSET, with_answers ? TH_RST | TH_ACK : TH_RST, 1, 0),
+                BPF_JUMP(BPF_JMP | BPF_JSET, incoming_flags(t->setup, with_answers), 1, 0),
                 /* 29: Drop. */
                 BPF_STMT(BPF_RET, 0),
                 /* 30: Local health checks must not wake the process. */

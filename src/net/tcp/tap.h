@@ -9,7 +9,7 @@
 
 enum tap_mode {
         TAP_OFF,
-        TAP_CHANGES, /* Outgoing SYN, FIN and RST, and incoming RST, except on lo. */
+        TAP_CHANGES, /* Outgoing SYN, FIN and RST, and incoming RST, except on lo. With a director, also incoming SYN and FIN. */
         TAP_ANSWERS, /* Also all incoming segments, and also on lo. */
 };
 

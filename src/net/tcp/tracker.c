@@ -21,6 +21,8 @@
 #define SCAN_TIME_DIVISOR 50
 #define SCAN_INTERVAL_MIN span_ms(200)
 #define SCAN_GROWTH_MIN   256
+/* IPVS drops the connections of a removed server in the background. */
+#define REMOVAL_TIME span_ms(500)
 
 /* --- The table --- */
 
@@ -31,12 +33,17 @@ static int compare_addresses(const void *a, const void *b)
         return x->family != y->family ? x->family - y->family : memcmp(x->bytes, y->bytes, ip_size(x));
 }
 
+static const struct tcp_address *find_address(const struct tracker *t, const struct connection *id)
+{
+        const struct tcp_address key = {.ip = connection_unpack_address(&id->local)};
+
+        return bsearch(&key, t->setup.address, t->setup.address_count, sizeof(key), compare_addresses);
+}
+
 /* Returns the group of the connection's virtual IP, or -1. */
 static int find_group(const struct tracker *t, const struct connection *id)
 {
-        const struct tcp_address key = {.ip = connection_unpack_address(&id->local)},
-                                 *found = bsearch(&key, t->setup.address, t->setup.address_count, sizeof(key),
-                                                  compare_addresses);
+        const struct tcp_address *found = find_address(t, id);
 
         return found && id->local_port ? found->group : -1;
 }
@@ -49,6 +56,11 @@ static bool is_held(const struct tracker *t, int group)
 static bool is_keeping(const struct tracker *t, int group)
 {
         return group >= 0 && t->state.keeping & UINT64_C(1) << group;
+}
+
+static bool is_keeper(const struct tracker *t, int group, int node)
+{
+        return group >= 0 && t->state.group[group].keepers & 1U << node;
 }
 
 static void mark_changed(struct tracker *t, const struct table_entry *e, uint64_t recipients)
@@ -93,15 +105,16 @@ static void suspect(struct tracker *t, struct table_entry *e)
 }
 
 /* Takes a connection of another node into the table if this node is to reset it, or must preserve it for the
- * node that is. Returns false if the connection belongs in the copy of that node's list. */
-static bool take_over(void *user, const struct connection *id, bool is_orphan)
+ * node that is. Returns false if the connection belongs in the copy of that node's list. A keeper that begins a new
+ * list still has its connections. */
+static bool take_over(void *user, int node, const struct connection *id, bool is_orphan)
 {
         struct tracker *t = user;
         int group = find_group(t, id);
 
         if (group < 0)
                 return true;
-        if (!is_orphan && !t->group[group].is_ready)
+        if (is_keeper(t, group, node) || (!is_orphan && !t->group[group].is_ready))
                 return false;
         struct table_entry *e = table_find(t->table, id) ? NULL : add_entry(t, id, group);
         if (e && t->group[group].is_ready)
@@ -118,7 +131,7 @@ static void review_lists(struct tracker *t)
                 for (uint32_t slot = 0; slot < count; slot++) {
                         int group = find_group(t, &list[slot]);
                         int owner = group < 0 ? -1 : t->state.group[group].settled_on;
-                        if (take_over(t, &list[slot], false) || (owner >= 0 && owner != node))
+                        if (take_over(t, node, &list[slot], false) || (owner >= 0 && owner != node))
                                 list[slot].local_port = 0;
                 }
         }
@@ -151,10 +164,14 @@ static void set_group_state(struct tracker *t, int group, const struct tcp_group
                 else if (e->state != ENTRY_FREE && e->group == group)
                         mark_changed(t, e, added);
         }
-        if (has_settled)
-                review_lists(t);
         if (now->role < TCP_ROLE_STARTED || now->started.us != before.started.us)
                 t->group[group].is_ready = false;
+        if (has_settled || before.keepers & ~now->keepers)
+                review_lists(t);
+        if (now->removals != before.removals && t->group[group].is_ready) {
+                t->group[group].has_lost_server = true;
+                t->removal_scan_due = instant_add(t->now, REMOVAL_TIME);
+        }
         if (now->role == TCP_ROLE_READY && !t->group[group].is_ready)
                 begin_resets(t, group);
         /* Connections may have been opened before the tap was on, or before the aliases were known. */
@@ -172,6 +189,7 @@ void tracker_set_state(struct tracker *t, const struct tcp_state *state)
         for (struct table_entry *e = t->table->entry; begun && e < t->table->entry + t->table->used; e++)
                 if (e->state != ENTRY_FREE && begun & UINT64_C(1) << e->group)
                         suspect(t, e);
+        t->must_scan |= begun != 0; /* The owner relies on the list of a keeper. */
         t->state = *state;
 }
 
@@ -189,17 +207,38 @@ static void record_reset(struct tracker *t, struct table_entry *e)
         set_entry_state(t, e, ENTRY_RESET, PROBE_INTERVAL);
 }
 
-static void on_accepted(struct tracker *t, const struct connection *id, int group)
+/* With direct routing or a tunnel, a director sees only the client's SYN. */
+static void on_handshake(struct tracker *t, const struct tap_segment *s, const struct connection *id,
+                         int group)
 {
-        if (t->state.group[group].role == TCP_ROLE_STARTED && !t->group[group].is_ready)
+        bool is_accepted = s->is_outgoing && s->flags & TH_ACK && (s->sequence || s->acknowledgment);
+
+        if (!is_accepted && (s->is_outgoing || s->flags & TH_ACK || !find_address(t, id)->is_balanced))
+                return;
+        if (is_accepted && t->state.group[group].role == TCP_ROLE_STARTED && !t->group[group].is_ready)
                 begin_resets(t, group);
         struct table_entry *e = table_find(t->table, id);
-        if (e || (e = add_entry(t, id, group)))
-                set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
+        if (!e && !(e = add_entry(t, id, group)))
+                return;
+        e->has_replies = is_accepted;
+        set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
 }
 
-/* A FIN from the client ends nothing, because the client may still wait for a response. A node that is giving up a
- * group ignores all segments, because its last ones might not reach the clients. */
+/* The client may still wait for a response after its FIN, so that ends a connection only if the server's FIN might not
+ * pass this node. */
+static bool ends_connection(const struct tracker *t, const struct tap_segment *s, const struct table_entry *e)
+{
+        bool is_open = e->state == ENTRY_OPEN;
+
+        if (s->is_outgoing)
+                return true;
+        /* A reset with the number 0 answers a probe of an earlier connection with the same ports. */
+        if (s->flags & TH_RST)
+                return !is_open || s->sequence;
+        return s->flags & TH_FIN && is_open && !e->has_replies && find_address(t, &e->id)->is_balanced;
+}
+
+/* A node that is giving up a group ignores all segments, because its last ones might not reach the clients. */
 static void on_segment(void *user, const struct tap_segment *s)
 {
         struct tracker *t = user;
@@ -209,8 +248,7 @@ static void on_segment(void *user, const struct tap_segment *s)
         if (!is_held(t, group))
                 return;
         if (s->flags & TH_SYN) {
-                if (s->is_outgoing && s->flags & TH_ACK && (s->sequence || s->acknowledgment))
-                        on_accepted(t, &id, group);
+                on_handshake(t, s, &id, group);
                 return;
         }
         struct table_entry *e = table_find(t->table, &id);
@@ -219,11 +257,11 @@ static void on_segment(void *user, const struct tap_segment *s)
         bool is_reset = s->flags & TH_RST, is_open = e->state == ENTRY_OPEN;
         if (s->is_outgoing && is_reset && !is_open) {
                 record_reset(t, e);
-        } else if (s->is_outgoing || (is_reset && (!is_open || s->sequence))) {
-                /* A reset with the number 0 answers a probe of an earlier connection with the same ports. */
+        } else if (ends_connection(t, s, e)) {
                 remove_entry(t, e);
         } else if (!is_reset && !is_open && e->state != ENTRY_ANSWERED) {
                 e->sequence = s->acknowledgment;
+                e->acknowledgment = s->sequence;
                 set_entry_state(t, e, ENTRY_ANSWERED, KERNEL_TIME);
         }
 }
@@ -272,6 +310,50 @@ static void on_scanned(void *user, const struct connection *found, unsigned flag
                 set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
 }
 
+/* Leaves the connections in the keepers' lists to those nodes. Returns false if such a list has not arrived. */
+static bool spare_kept_connections(struct tracker *t)
+{
+        uint32_t keepers = 0;
+        bool has_lists = true;
+
+        for (int group = 0; group < GROUPS_MAX; group++)
+                keepers |= t->group[group].is_ready ? t->state.group[group].keepers : 0;
+        for (int node = 0; node < NODES_MAX; node++) {
+                uint32_t count = 0;
+                if (!(keepers & 1U << node) || !t->stream[node])
+                        continue;
+                const struct connection *list = stream_get_list(t->stream[node], &count);
+                has_lists &= count > 0;
+                for (uint32_t slot = 0; slot < count; slot++) {
+                        struct table_entry *e =
+                                list[slot].local_port ? table_find(t->table, &list[slot]) : NULL;
+                        if (e && (e->state != ENTRY_OPEN || instant_before(e->at, t->now)) &&
+                            is_keeper(t, e->group, node))
+                                remove_entry(t, e);
+                }
+        }
+        return has_lists;
+}
+
+/* Removes the connections that have ended without a segment, for example by a timeout. After a director has removed a
+ * server, their clients may still be waiting. */
+static void handle_missing_connections(struct tracker *t)
+{
+        for (struct table_entry *e = t->table->entry; e < t->table->entry + t->table->used; e++) {
+                if (e->state != ENTRY_OPEN || !t->group[e->group].is_ready)
+                        continue;
+                if (t->group[e->group].has_lost_server && instant_before(e->at, t->now))
+                        suspect(t, e);
+                else if (t->is_scan_complete && instant_before(instant_add(e->at, HANDSHAKE_TIME), t->now))
+                        remove_entry(t, e);
+        }
+        if (instant_before(t->now, t->removal_scan_due))
+                return;
+        t->removal_scan_due = INSTANT_NEVER;
+        for (int group = 0; group < GROUPS_MAX; group++)
+                t->group[group].has_lost_server = false;
+}
+
 static void scan(struct tracker *t)
 {
         t->scanned_at = t->now;
@@ -280,11 +362,8 @@ static void scan(struct tracker *t)
                 e->is_forwarded = e->is_closing = false;
         aliases_find(&t->aliases, &t->setup);
         t->is_scan_complete = scan_connections(on_scanned, t);
-        /* Remove the connections that have ended without a segment, for example by a timeout. */
-        for (struct table_entry *e = t->table->entry; e < t->table->entry + t->table->used; e++)
-                if (e->state == ENTRY_OPEN && t->is_scan_complete && t->group[e->group].is_ready &&
-                    instant_before(instant_add(e->at, HANDSHAKE_TIME), t->now))
-                        remove_entry(t, e);
+        t->is_scan_complete &= spare_kept_connections(t);
+        handle_missing_connections(t);
         t->scanned_count = t->table->count;
         t->now = instant_now();
         t->scan_time = span_between(t->scanned_at, t->now);
@@ -297,9 +376,9 @@ static instant next_scan(const struct tracker *t)
                 return t->now;
         if (tracker_tap_mode(t) == TAP_OFF ||
             (!t->tap.has_lost && !t->is_full && t->table->count < 2 * t->scanned_count + SCAN_GROWTH_MIN))
-                return INSTANT_NEVER;
-        return instant_add(t->scanned_at,
-                           span_max(SCAN_INTERVAL_MIN, span_multiply(t->scan_time, SCAN_TIME_DIVISOR)));
+                return t->removal_scan_due;
+        span interval = span_max(SCAN_INTERVAL_MIN, span_multiply(t->scan_time, SCAN_TIME_DIVISOR));
+        return instant_min(t->removal_scan_due, instant_add(t->scanned_at, interval));
 }
 
 /* --- Resets --- */
@@ -319,7 +398,7 @@ static void advance(struct tracker *t, struct table_entry *e)
                 segment_send_probe(&t->sender, &id, 0);
                 set_entry_state(t, e, ENTRY_OPEN, SPAN_ZERO);
         } else if (is_answered && !e->is_forwarded && !e->is_closing && t->is_scan_complete) {
-                segment_send_reset(&t->sender, &id, e->sequence);
+                segment_send_reset(&t->sender, &id, e->sequence, e->acknowledgment);
                 record_reset(t, e);
         } else if (!is_settled && e->probes < PROBES_MAX) {
                 segment_send_probe(&t->sender, &id, e->probes++);
@@ -408,7 +487,7 @@ static void send_message(void *user, int node, const uint8_t *bytes, size_t n, b
 int tracker_open(struct tracker *t)
 {
         qsort(t->setup.address, t->setup.address_count, sizeof(*t->setup.address), compare_addresses);
-        t->pass_due = INSTANT_NEVER;
+        t->pass_due = t->removal_scan_due = INSTANT_NEVER;
         t->table = table_new();
         if (!t->table)
                 return -ENOMEM;

@@ -21,12 +21,13 @@ struct tracker {
         bool is_full;
 
         struct {
-                bool is_ready;       /* The group's broken connections may be reset. */
-                uint32_t reset;      /* Resets that have not been reported yet. */
-                uint32_t unanswered; /* Clients that the current pass has found silent. */
-                bool has_fresh;      /* The current pass has found clients whose answer may be on its way. */
-                bool has_reported;   /* A report has been sent since the resets began. */
-                uint32_t abandoned;  /* Clients that have answered no probe since then. */
+                bool is_ready;        /* The group's broken connections may be reset. */
+                uint32_t reset;       /* Resets that have not been reported yet. */
+                uint32_t unanswered;  /* Clients that the current pass has found silent. */
+                bool has_fresh;       /* The current pass has found clients whose answer may be on its way. */
+                bool has_reported;    /* A report has been sent since the resets began. */
+                uint32_t abandoned;   /* Clients that have answered no probe since then. */
+                bool has_lost_server; /* A connection that a scan does not find is broken, and not closed. */
         } group[GROUPS_MAX];
 
         /* The latest scan. */
@@ -34,6 +35,7 @@ struct tracker {
         span scan_time;
         bool is_scan_complete, must_scan;
         uint32_t scanned_count;
+        instant removal_scan_due; /* When the kernel has dropped the connections of the removed servers. */
 
         /* A pass is a scan, followed by a walk through the table that sends the segments that were due then. */
         bool is_in_pass;

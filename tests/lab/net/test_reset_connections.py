@@ -310,6 +310,25 @@ def test_kept_connections_are_reset_only_when_their_node_fails(lab, cluster):
     assert served_by(new) == {"beta"}
 
 
+def test_clients_of_a_failed_node_are_reset_while_another_node_keeps_connections(lab, cluster):
+    s = Site(lab, cluster, nodes=3, body="keep-connections = 10m", warm="yes", watch=False)
+    kept = s.connect()
+    wait_known(s.c["gamma"], kept)
+    s.c.move_when_fit("web", "beta")
+    s.c.wait_group("web", "beta")
+    s.c.haven("standby", "alpha")
+    broken = s.connect()
+    s.fail_over(broken, "gamma")
+    wait_released(broken)
+    wait_reported(s.c["gamma"], 10)
+    # Neither a new list of the keeper nor a new helper of the owner makes the owner reset a kept connection.
+    for name in "alpha", "gamma":
+        s.c[name].kill("tcp")
+        wait_known(s.c["alpha"], s.connect(1))
+        wait_known(s.c["gamma"], kept)
+    assert served_by(kept) == {"alpha"}
+
+
 def test_a_new_connection_with_the_same_ports_continues(lab, cluster):
     gate = os.path.join(lab.directory, "gate")
     s = Site(lab, cluster, body="notify = " + program(lab, "notify", "#!/bin/sh\nwhile [ -e %s ]; do sleep 0.1; done\n" % gate))

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "daemon/core/group/keep.h"
+#include "director/director.h"
 #include "net/tcp/ipc.h"
 
 #include <linux/netfilter/nfnetlink.h>
@@ -149,6 +150,14 @@ static void on_helper_exit(void *user, int status)
                 schedule_restart(child_status_format(status, why));
 }
 
+static bool may_use_ipvs(const struct config_group *g)
+{
+        for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                if (config_director_of(r) && config_director_of(r)->backend != BACKEND_NFT)
+                        return true;
+        return false;
+}
+
 /* Returns the groups that have addresses in the setup. */
 static uint64_t build_setup(const struct core *core, struct tcp_setup *ret_setup)
 {
@@ -172,6 +181,7 @@ static uint64_t build_setup(const struct core *core, struct tcp_setup *ret_setup
                 const struct config_group *g = &c->group[i];
                 if (g->no_connection_resets || g->everywhere || !core_group_has_node(g, core->self))
                         continue;
+                bool is_balanced = may_use_ipvs(g);
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count;
                      r++) {
                         if (r->kind != RESOURCE_ADDRESS || ret_setup->address_count == VIRTUAL_IPS_MAX)
@@ -180,6 +190,7 @@ static uint64_t build_setup(const struct core *core, struct tcp_setup *ret_setup
                         ret_setup->address[ret_setup->address_count].is_translated =
                                 r->address.provider.type == PROVIDER_AWS_ELASTIC ||
                                 r->address.provider.type == PROVIDER_OPENSTACK_FLOATING;
+                        ret_setup->address[ret_setup->address_count].is_balanced = is_balanced;
                         ret_setup->address[ret_setup->address_count++].group = i;
                         groups |= UINT64_C(1) << i;
                 }
@@ -254,24 +265,42 @@ void core_connections_set_keys(struct core *core, const struct keyring *keys)
 
 /* --- The state --- */
 
-/* Returns whether a node other than `owner` keeps connections of the group, or serves it after a split brain. */
+/* Returns the nodes other than this one and `owner` that keep connections of the group. */
+static uint16_t find_keepers(const struct core *core, int group, int owner)
+{
+        const struct config_group *g = &core->config->group[group];
+        uint16_t keepers = 0;
+
+        /* Connections can still be kept after a reload has removed the setting. */
+        for (const uint8_t *node = g->node; node < g->node + g->node_count; node++)
+                if (*node != owner && *node != core->self &&
+                    (g->policy.keep_connections.us
+                             ? core_is_keeper(core, group, *node)
+                             : cluster_kept_connections(core->cluster, (uint8_t)group, *node) > 0))
+                        keepers |= 1U << *node;
+        return keepers;
+}
+
+/* Returns whether a node other than this one and `owner` serves the group, after a split brain. */
 static bool is_served_besides(const struct core *core, int group, int owner, instant now)
 {
         const struct config_group *g = &core->config->group[group];
 
-        for (const uint8_t *node = g->node; node < g->node + g->node_count; node++) {
-                if (*node == owner || *node == core->self)
-                        continue;
-                /* Connections can still be kept after a reload has removed the setting. */
-                if (g->policy.keep_connections.us
-                            ? core_is_keeper(core, group, *node)
-                            : cluster_kept_connections(core->cluster, (uint8_t)group, *node) > 0)
-                        return true;
-                if (core_working_network_links(core, *node, now) &&
+        for (const uint8_t *node = g->node; node < g->node + g->node_count; node++)
+                if (*node != owner && *node != core->self && core_working_network_links(core, *node, now) &&
                     core_group_state_on(core, group, *node, now) == GROUP_STARTED)
                         return true;
-        }
         return false;
+}
+
+static uint32_t count_removed_servers(const struct core *core, int group)
+{
+        const struct director *d;
+        uint32_t count = 0;
+
+        for (size_t i = 0; (d = engine_get_director(core->engine, group, i)); i++)
+                count += director_count_removed_servers(d);
+        return count;
 }
 
 static enum tcp_role get_role(struct core *core, int group, instant now)
@@ -303,13 +332,15 @@ static struct tcp_group describe_group(struct core *core, int group, instant now
                 .started = core->started[group].at, .settled_on = -1, .role = get_role(core, group, now)};
         int owner = a && a->owner != NODE_NONE && a->owner != core->self ? a->owner : -1;
 
+        result.keepers = find_keepers(core, group, owner);
+        result.removals = count_removed_servers(core, group);
         for (size_t i = 0; i < g->node_count; i++)
                 if (result.role != TCP_ROLE_STANDBY || g->node[i] == owner)
                         result.recipients |= 1U << g->node[i];
         if (owner < 0 || result.role != TCP_ROLE_STANDBY || !tcp.elsewhere[group].since.us ||
             epoch_compare(a->epoch, tcp.elsewhere[group].epoch) != 0 ||
             !core_working_network_links(core, owner, now) ||
-            core_group_state_on(core, group, owner, now) != GROUP_STARTED ||
+            core_group_state_on(core, group, owner, now) != GROUP_STARTED || result.keepers ||
             is_served_besides(core, group, owner, now)) {
                 tcp.elsewhere[group].epoch = a ? a->epoch : (struct epoch){0};
                 tcp.elsewhere[group].since = now;
@@ -368,7 +399,7 @@ static uint64_t digest_inputs(const struct core *core, instant now)
         for (uint8_t i = 0; i < p->ownership_count; i++)
                 digest = digest * 31 + p->ownership[i].state;
         for (size_t i = 0; i < core->config->group_count; i++)
-                digest = digest * 31 + (uint64_t)core->started[i].at.us;
+                digest = digest * 31 + (uint64_t)core->started[i].at.us + count_removed_servers(core, (int)i);
         for (int node = 0; node < (int)core->config->node_count; node++)
                 digest = digest * 31 + core_working_network_links(core, node, now);
         return digest;

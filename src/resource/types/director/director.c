@@ -21,7 +21,9 @@
 #include "state/paths.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <sched.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -215,6 +217,7 @@ struct director_resource {
          * such files. */
         struct director_file_poller *poller;
         struct loop_timer *poll_timer;
+        uint64_t sync_token;
 };
 
 static struct director_resource *as_director_resource(struct resource *r)
@@ -490,6 +493,46 @@ static bool is_local_real_server(void *user, const struct ip *ip)
         return false;
 }
 
+/* Each node publishes the random token of its synchronization messages in a note, after the incarnation of its
+ * haven-core. Only one director of a cluster can synchronize. */
+static const char *format_token_note_name(const struct resource *r, int node,
+                                          char name[static NOTE_NAME_SIZE])
+{
+        text_format(name, NOTE_NAME_SIZE, "director-token %s", r->context->setup.config->node[node].name);
+        return name;
+}
+
+static void publish_sync_token(const struct director_resource *d)
+{
+        const struct engine_setup *s = &d->r.context->setup;
+        char name[NOTE_NAME_SIZE], note[32];
+
+        text_format(note, sizeof(note), "%" PRIu32 " %" PRIx64, s->notes->incarnation(s->user, s->self),
+                    d->sync_token);
+        const char *published = s->notes->get(s->user, format_token_note_name(&d->r, s->self, name));
+        if (!published || strcmp(published, note) != 0)
+                (void)s->notes->put(s->user, name, note);
+}
+
+/* An online node without a token has just started or runs an earlier release, and can have sent any message. */
+static bool is_peer_token(void *user, uint64_t token)
+{
+        const struct resource *r = user;
+        const struct engine_setup *s = &r->context->setup;
+        char name[NOTE_NAME_SIZE];
+
+        for (int node = 0; s->notes && node < (int)s->config->node_count; node++) {
+                if (node == s->self || !resource_is_allowed_on(r, node))
+                        continue;
+                const char *note = s->notes->get(s->user, format_token_note_name(r, node, name));
+                char *rest;
+                bool is_current = note && strtoul(note, &rest, 10) == s->notes->incarnation(s->user, node);
+                if (is_current ? strtoull(rest, NULL, 16) == token : !s->is_offline(s->user, node))
+                        return true;
+        }
+        return !s->notes;
+}
+
 static bool is_director_node(const struct resource_context *world, const struct config_director *config)
 {
         for (size_t i = 0; i < config->node_count; i++)
@@ -552,6 +595,7 @@ static int director_resource_init(struct resource *r)
                                        .masquerade = config->masquerade,
                                        .remove_foreign_services = config->sweep,
                                        .sync = {.id = (uint8_t)config->sync_id},
+                                       .is_peer_token = is_peer_token,
                                        .on_event = on_director_event,
                                        .is_local_server = is_local_real_server,
                                        .user = r};
@@ -575,6 +619,8 @@ static int director_resource_init(struct resource *r)
                  r->config.name);
         setup.state_prefix = keep;
         text_copy(setup.sync.interface, sizeof(setup.sync.interface), config->sync_interface);
+        randombytes_buf(&d->sync_token, sizeof(d->sync_token));
+        setup.sync_token = d->sync_token;
         return director_new(&setup, &plan, &d->director);
 }
 
@@ -677,6 +723,8 @@ static void director_resource_report_problems(struct resource *r, const struct p
         struct director_resource *d = as_director_resource(r);
         const struct engine_setup *setup = &r->context->setup;
 
+        if (setup->notes && r->config.director->sync_interface[0])
+                publish_sync_token(d);
         for (int i = 0; i < (int)setup->config->node_count; i++)
                 if (i != setup->self && director_lacks_connections(d->director) &&
                     resource_is_allowed_on(r, i) && !setup->is_heartbeat_overdue(setup->user, i))

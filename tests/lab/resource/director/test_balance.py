@@ -7,6 +7,7 @@ import nginx_farm
 from lab import wait_for
 from lab.files import read
 from lab.haven import haven_program
+from lab.health import problems
 from nginx_farm import GATEWAY, VIP
 
 farm = nginx_farm.farm
@@ -42,6 +43,14 @@ print(f.readline().decode(), end="", flush=True)
 f.write(b"thanks\\n")
 f.flush()
 print(f.readline().decode(), end="", flush=True)
+"""
+# Prints the name of its server, and then waits for more data.
+WAITER = """
+import socket, sys
+connection = socket.create_connection((sys.argv[1], 80))
+connection.sendall(b"GET / HTTP/1.1\\r\\nHost: shop\\r\\n\\r\\n")
+print(connection.recv(4096).split()[-1].decode(), flush=True)
+connection.recv(1)
 """
 
 
@@ -123,7 +132,8 @@ def test_nftables_spreads_connections_over_who_works(farm):
         alpha.run("nft", "flush ruleset; add table inet other")
         wait_for(lambda: "haven.lb.front" in alpha.run("nft", "list", "tables").stdout, 60, "the table is restored")
     f.wait_share({"one": 6, "two": 2})
-    # the next core goes on with what is there
+    # the next core goes on with what is there, unless the fallback server is still finishing its requests
+    wait_for(lambda: "127.0.0.1" not in alpha.run("nft", "list", "table", "inet", "haven.lb.front").stdout, 20, "the fallback has left")
     before = f.server("two")["traffic"]["connections"]
     c["alpha"].kill("core")
     c.wait_well()
@@ -201,3 +211,30 @@ def test_a_server_says_itself_how_much_it_takes(farm):
     assert f.server("one")["state"] == "up"
     f.says("one", "ready")
     wait_for(lambda: f.server("one")["weight"] == 4, 30, "it takes all again")
+
+
+def test_clients_that_wait_for_a_removed_server_are_reset(farm):
+    f = farm()
+    f.cluster.wait_group("lb", "alpha")
+    f.wait_share({"one": 4, "two": 4})
+    clients = [f.client.start("waiter%d" % number, "python3", "-c", WAITER, VIP, pipe=True) for number in range(2)]
+    client_of = {client.stdout.readline().strip(): client for client in clients}
+    f.lab.cut(f.servers["one"])
+    wait_for(lambda: not client_of["one"].alive(), 30, "the client is reset")
+    assert "ConnectionResetError" in client_of["one"].output() and client_of["two"].alive()
+
+
+def test_a_server_whose_replies_bypass_the_director_is_reported(farm):
+    f = farm()
+    c, two = f.cluster, f.servers["two"]
+    c.wait_group("lb", "alpha")
+    f.wait_share({"one": 4, "two": 4})
+
+    def reported():
+        f.client.run("curl", "-s", "-m", "1", "http://%s/" % VIP, check=False)
+        return [p["object"] for p in problems(c["alpha"].status(), "real-server-no-replies")]
+
+    two.run("ip", "route", "replace", "default", "via", two.address["back"])
+    assert wait_for(reported, 60, "the server is reported") == ["real 10.77.1.202:80"]
+    two.run("ip", "route", "replace", "default", "via", GATEWAY)
+    wait_for(lambda: not reported(), 60, "the problem has cleared", 1)

@@ -33,7 +33,7 @@ static void enqueue(void *user, int node, const uint8_t *bytes, size_t n, bool i
                 net.queue[net.queued++] = net.last;
 }
 
-static bool count_orphan(void *user, const struct connection *id, bool is_orphan)
+static bool count_orphan(void *user, int node, const struct connection *id, bool is_orphan)
 {
         net.orphans += is_orphan;
         return false;

@@ -3,7 +3,7 @@ test('director-ldirectord', executable('director-ldirectord', 'ldirectord_test.c
 test('director-farm', executable('director-farm', 'farm_test.c', dependencies: [director, cmocka]))
 test('director-standby', executable('director-standby', 'standby_test.c', dependencies: [director, cmocka]))
 test('director-sync', executable('director-sync', 'sync_test.c', dependencies: [director, cmocka],
-     c_args: '-DSAMPLE="@0@"'.format(meson.current_source_dir() / 'sync-replay.hex')))
+     c_args: '-DSAMPLES="@0@"'.format(meson.current_source_dir())))
 test('director-keep', executable('director-keep', 'keep_test.c', dependencies: [director, cmocka]))
 test('director-table', executable('director-table', 'table_test.c', 'random_table.c', dependencies: [director, cmocka]))
 # tests/guest runs this one where there is a kernel with IPVS

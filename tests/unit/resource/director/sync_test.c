@@ -1,10 +1,12 @@
-/* The messages of a replay are those of sync-replay.hex, and a standby knows when it has all of them. */
+/* The messages of a replay are those of the samples, and a standby knows when it has all of them. */
 #include "director/ipvs/sync.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include <setjmp.h>
 #include <stdarg.h>
 
 #include <cmocka.h>
+
+#define TOKEN 0x0123456789abcdef
 
 static char list[] =
         "Pro FromIP   FPrt ToIP     TPrt DestIP   DPrt State       Expires PEName PEData\n"
@@ -28,9 +30,9 @@ static void add_service(struct lb_table *t, struct virtual_service s, const char
         assert_int_equal(lb_service_add_server(lb_table_add_service(t, &s), &r), 0);
 }
 
-static size_t read_sample(uint8_t sample[static MESSAGE_MAX])
+static size_t read_sample(const char *path, uint8_t sample[static MESSAGE_MAX])
 {
-        auto_fclose FILE *file = file_open_stream(SAMPLE);
+        auto_fclose FILE *file = file_open_stream(path);
         char line[256];
         size_t n = 0;
         int used;
@@ -45,7 +47,8 @@ static size_t read_sample(uint8_t sample[static MESSAGE_MAX])
 static void test_replay_equals_the_recorded_one(void **state)
 {
         auto_close int fd = socket(AF_INET, SOCK_DGRAM, 0);
-        struct ipvs_sync s = {.fd = fd, .id = 7, .group = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}}};
+        struct ipvs_sync s = {
+                .fd = fd, .id = 7, .token = TOKEN, .group = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}}};
         auto_fclose FILE *file = fmemopen(list, strlen(list), "r");
         uint8_t sent[MESSAGE_MAX], sample[MESSAGE_MAX];
         socklen_t size = sizeof(s.group);
@@ -63,7 +66,7 @@ static void test_replay_equals_the_recorded_one(void **state)
                     "fd00::111", "fd00::11", FORWARD_TUNNEL);
         assert_true(lb_table_sort(&s.table, &twin));
         send_connections(&s, file);
-        size_t n = read_sample(sample);
+        size_t n = read_sample(SAMPLES "/sync-replay-token.hex", sample);
         assert_int_equal(recv(fd, sent, sizeof(sent), 0), n);
         assert_memory_equal(sent, sample, n);
         lb_table_free(&s.table);
@@ -72,7 +75,7 @@ static void test_replay_equals_the_recorded_one(void **state)
 static void test_standby_waits_for_a_replay_without_gaps(void **state)
 {
         static struct director d;
-        struct ipvs_sync s = {.d = &d};
+        struct ipvs_sync s = {.d = &d, .switchover_until = INSTANT_NEVER};
 
         d.ipvs.sync = &s;
         assert_true(director_lacks_connections(&d));
@@ -98,10 +101,37 @@ static void test_standby_waits_for_a_replay_without_gaps(void **state)
         assert_false(director_awaits_connections(&d).reason[0]);
 }
 
+/* `user` is not NULL if a node of an earlier release is online. */
+static bool is_peer_token(void *user, uint64_t token)
+{
+        return user || token == TOKEN;
+}
+
+static bool counts_as_replay(const char *path, bool has_earlier_release)
+{
+        static struct director d;
+        struct ipvs_sync s = {.d = &d, .id = 7};
+        uint8_t sample[MESSAGE_MAX];
+
+        d = (struct director){
+                .setup = {.is_peer_token = is_peer_token, .user = has_earlier_release ? &d : NULL}};
+        handle_datagram(&s, sample, read_sample(path, sample));
+        return d.ipvs.has_connections;
+}
+
+static void test_replay_without_a_token_counts_only_during_an_upgrade(void **state)
+{
+        assert_true(counts_as_replay(SAMPLES "/sync-replay-token.hex", false));
+        assert_false(counts_as_replay(SAMPLES "/sync-replay.hex", false));
+        assert_true(counts_as_replay(SAMPLES "/sync-replay.hex", true));
+}
+
 int main(void)
 {
-        const struct CMUnitTest tests[] = {cmocka_unit_test(test_replay_equals_the_recorded_one),
-                                           cmocka_unit_test(test_standby_waits_for_a_replay_without_gaps)};
+        const struct CMUnitTest tests[] = {
+                cmocka_unit_test(test_replay_equals_the_recorded_one),
+                cmocka_unit_test(test_replay_without_a_token_counts_only_during_an_upgrade),
+                cmocka_unit_test(test_standby_waits_for_a_replay_without_gaps)};
 
         return cmocka_run_group_tests(tests, NULL, NULL);
 }
