@@ -1,4 +1,4 @@
-"""The manual lists exactly the problem codes that the source defines."""
+"""The manual lists exactly the problem codes that the source defines, and each code has a test."""
 import re
 import subprocess
 from pathlib import Path
@@ -39,6 +39,16 @@ def test_source_uses_every_type_and_defines_no_other():
     reported = set(re.findall(r'"([a-z0-9-]+)"', text))
     assert [code for code, body in defined() if code.replace("-", "_") not in used and not (".helper" in body and code in reported)] == []
     assert re.findall(r'\.code = "([^"]+)",\s*\.severity', text) == []
+
+
+def test_every_code_is_named_by_a_test():
+    """Comments do not count. Neither does the explorer, which only lists the codes that it tolerates."""
+    words = set()
+    for path in (ROOT / "tests").rglob("*"):
+        if path.suffix in (".c", ".py") and path != Path(__file__).resolve() and path.parent.name != "explore":
+            comment = r"/\*.*?\*/" if path.suffix == ".c" else r'(?:^ *|  )# [^\n]*|(?:\A|:\n) *""".*?"""'
+            words.update(re.findall(r"[\w-]+", re.sub(comment, "", path.read_text(encoding="utf-8"), flags=re.S | re.M)))
+    assert [code for code, _ in defined() if not {code, "problem_" + code.replace("-", "_")} & words] == [], "add a test that raises these"
 
 
 def test_no_source_file_quotes_a_list_of_codes():

@@ -120,6 +120,24 @@ static void the_primary_reads_only_what_was_appended(void **state)
                 skip();
 }
 
+static void an_open_log_is_read_whole_every_five_minutes(void **state)
+{
+        begin_with("head -c 4M /dev/urandom >a/log");
+        int log = openat(p.node[0].m.tree.root, "a/log", O_WRONLY | O_APPEND | O_CLOEXEC);
+
+        read_for_line(log);
+        if (read_for_line(log) > MIB) { /* The kernel does not report appends. */
+                close(log);
+                skip();
+        }
+        advance_clocks(270);
+        assert_in_range(read_for_line(log), 0, MIB / 4);
+        advance_clocks(31);
+        assert_in_range(read_for_line(log), 4 * MIB, 5 * MIB);
+        assert_in_range(read_for_line(log), 0, MIB / 4);
+        close(log);
+}
+
 static void changed_blocks_and_shifted_content_arrive(void **state)
 {
         begin_with("head -c 3000000 /dev/urandom >a/image");
@@ -505,6 +523,7 @@ int main(int argc, char **argv)
                 TEST(a_new_primary_completes_interrupted_renames),
                 TEST(hard_links_cost_linear_time),
                 TEST(links_stay_links_after_a_failover),
+                TEST(an_open_log_is_read_whole_every_five_minutes),
         };
 
         return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;

@@ -5,14 +5,14 @@ if sqlite.found() and zstd.found() and xxhash.found()
   test('mirror-wire', executable('test-mirror-wire', 'wire_test.c', dependencies: [mirror, cmocka]))
   test('mirror-judge', executable('test-mirror-judge', 'judge_test.c', dependencies: [mirror, cmocka]))
   scene = declare_dependency(link_with: static_library('test-mirror-scene', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
-                             dependencies: [mirror, cmocka])
+                             dependencies: [mirror, cmocka], link_args: '-Wl,--wrap=clock_gettime')
   foreach name : ['cost', 'snapshot', 'transfer']
     program = executable('test-mirror-' + name, name + '_test.c', dependencies: scene)
     costly_programs += program
     test('mirror-' + name, program, timeout: 120, suite: 'costly')
   endforeach
   foreach name : ['scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'lag', 'exclude', 'attributes',
-                  'resume', 'untrusted', 'kept']
+                  'resume', 'untrusted', 'kept', 'delays']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120)
   endforeach
   test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', dependencies: scene,

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/fanotify.h>
 #include <sys/xattr.h>
+#include <time.h>
 #include <unistd.h>
 
 struct play p;
@@ -64,8 +65,29 @@ int scene_begin(void **state)
         return 0;
 }
 
+static _Thread_local int clock_offset_s;
+
+int real_clock_gettime(clockid_t clock, struct timespec *ret_time) __asm__("__real_clock_gettime");
+int advanced_clock_gettime(clockid_t clock, struct timespec *ret_time) __asm__("__wrap_clock_gettime");
+
+int advanced_clock_gettime(clockid_t clock, struct timespec *ret_time)
+{
+        int result = real_clock_gettime(clock, ret_time);
+
+        ret_time->tv_sec += clock_offset_s;
+        return result;
+}
+
+void advance_clocks(int seconds)
+{
+        if (sizeof(long) < 8)
+                skip();
+        clock_offset_s += seconds;
+}
+
 int scene_end(void **state)
 {
+        clock_offset_s = 0;
         play_end(&p);
         return 0;
 }

@@ -24,6 +24,10 @@ void require_trusted_attributes(void);
 /* Gives the following primaries file events. Skips the test where fanotify does not exist, as under qemu-user. */
 void use_file_events(void);
 
+/* Advances the clocks of the calling thread until the end of the test. Skips the test on 32-bit machines, whose C
+ * library can have another name for clock_gettime(). */
+void advance_clocks(int seconds);
+
 int scene_begin(void **state);
 int scene_end(void **state);
 #define TEST(f) cmocka_unit_test_setup_teardown(f, scene_begin, scene_end)

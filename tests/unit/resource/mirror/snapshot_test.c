@@ -487,6 +487,17 @@ static void commits_in_a_wal_cost_their_pages(void **state)
         expect_cheap(SMALL_COMMIT REOPEN SMALL_COMMIT);
 }
 
+static void pages_are_tracked_until_half_an_hour_after_the_last_commit(void **state)
+{
+        begin_large_database("");
+        advance_clocks(1740);
+        snapshot_free_unneeded(&p.node[0].lead.scan);
+        assert_non_null(snapshots_find(primary()->snapshots, "a/shop.db")->pages);
+        advance_clocks(61);
+        snapshot_free_unneeded(&p.node[0].lead.scan);
+        assert_null(snapshots_find(primary()->snapshots, "a/shop.db")->pages);
+}
+
 static void a_backup_that_is_copied_over_a_database_arrives(void **state)
 {
         begin_large_database("PRAGMA journal_mode = WAL\n");
@@ -652,6 +663,7 @@ int main(int argc, char **argv)
                 CASE(a_file_that_is_rewritten_in_place_arrives),
                 CASE(a_file_that_is_replaced_again_and_again_arrives),
                 CASE(a_growing_file_is_not_copied),
+                CASE(pages_are_tracked_until_half_an_hour_after_the_last_commit),
         };
 
         return scene_choose(argc, argv) ? cmocka_run_group_tests(tests, NULL, NULL) : 77;

@@ -326,6 +326,13 @@ def test_the_backing_file_is_allocated_and_uses_direct_io(node):
     assert "volume-full" in report and "volume-host-disk-full" in report and "haven-owners:u:daemon:1 g:bin:2" in report
 
 
+def test_slow_flushes_are_reported(node):
+    node.configure(node.path)
+    for age, is_late in (6, True), (-60, False):
+        (node.root.parent / "flushed").write_text("%d\n" % ((time.monotonic() - age) * 1000))
+        assert ("volume-lagging" in node.act("check-primary", node.path)) == is_late
+
+
 def test_a_damaged_file_system_is_not_replaced(node):
     node.configure(node.path)
     run("umount", node.path, node.root)
