@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 import shared_disks
-from lab import dashboard, wait_for
+from lab import dashboard, sleep, wait_for
 from lab.configs import group
 from lab.dashboard import PAGE
 from lab.files import DAEMON, INIT_SCRIPT, install
@@ -97,6 +97,20 @@ def test_a_luks_key_is_tested_once_per_change(lab, attach):
     write(key + ".old", "right")
     run("cryptsetup", "-q", "luksAddKey", "--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000", "--key-file", key + ".old", device, key)
     assert check() == ("", 3)
+
+
+@needs_cryptsetup
+@pytest.mark.simulated
+def test_an_inconclusive_key_test_is_repeated_after_a_minute(lab, attach):
+    device, machine, key = attach("secret", size="32M", mkfs=False), lab.add_node("alpha"), os.path.join(lab.directory, "luks.key")
+    encrypt(device, key)
+    install(machine, "/run/cryptsetup", "#!/bin/sh\necho >>/run/calls\nexit 3\n")
+    machine.run("mount", "--bind", "/run/cryptsetup", "/sbin/cryptsetup")
+    for pause, calls in (0, 1), (59, 1), (1, 2):
+        sleep(pause)
+        machine.run("env", "HAVEN_TEST_KEY=1", "OCF_RESKEY_device=" + device, "OCF_RESKEY_directory=/run/secret",
+                    "OCF_RESKEY_record=/run/record", "OCF_RESKEY_key=" + key, built("haven-mount"), "ready", check=False)
+        assert len(machine.run("cat", "/run/calls").stdout) == calls
 
 
 @needs_cryptsetup

@@ -3,6 +3,7 @@
 Such a sample cannot be replayed, because what it describes is gone. The present release must instead write the same text in the same
 scene, apart from the numbers. Each scene also makes that release read what it has written."""
 import glob
+import inspect
 import os
 import pathlib
 import re
@@ -10,13 +11,14 @@ import shutil
 
 import pytest
 
+import recordings
 import scenes
 from lab import daemons, wait_for
 from lab.haven import NO_DEATH, group_text, haven_program, run
 from lab.routing import PROGRAMS, VIP, RoutedNetwork
 from lab.tools import build
 from lab.upgrades import restart
-from tracing import Trace, received, sent
+from tracing import Trace, parse, received, sent
 
 PAIR = ["alpha", "beta"]
 
@@ -43,7 +45,7 @@ def invocation(calls, program, word=None):
     yield from ((program + "/variable", s) for s in strings[count:] if s.startswith((b"OCF_RESKEY_", b"HAVEN_TAKE_OVER=")))
 
 
-def processes(_lab, cluster, *_):
+def processes(cluster):
     app = 'process app { command = "/bin/sleep infinity"  user = nobody  directory = /usr }'
     c = cluster(timing=NO_DEATH, service=None, groups=[group_text("web", PAIR, scenes.ADDRESS, failback="manual", first=app)])
     c.start()
@@ -69,7 +71,7 @@ def processes(_lab, cluster, *_):
     assert alpha.machine.pids("sleep") == pids
 
 
-def agents(_lab, cluster, attach, switch):
+def agents(cluster, attach, switch):
     c = switch.cluster = cluster(timing=NO_DEATH, arbiter="none", service=None, extra=switch.text(), groups=[
         "group files { nodes = {alpha, beta}  failback = manual  filesystem /run/files { device = /run/disk  type = ext4 } }\n",
         "group db { nodes = {alpha, beta}  failback = manual  ocf it { agent = heartbeat:Stateful  promotable = yes } }\n"])
@@ -90,7 +92,7 @@ def agents(_lab, cluster, attach, switch):
     c.move_when_fit("files", "beta")
 
 
-def addresses(lab, cluster, *_):
+def addresses(lab, cluster):
     if not os.path.exists(PROGRAMS["bird"]):
         pytest.skip("BIRD is not installed")
     c = cluster(nodes=3, timing=NO_DEATH, arbiter="none", service=None, groups=[
@@ -115,15 +117,43 @@ def addresses(lab, cluster, *_):
     yield from files(alpha.run_dir, "apply.deadline")
 
 
-SCENES = {"local-processes": processes, "local-agents": agents, "local-addresses": addresses}
+PROBES = {"file": "path = /run/none  age = 1h  size = 1", "heartbeat": "path = /run/none  age = 5s", "load": "percent = 10000  minutes = 5",
+          "disk": "path = /run/none  free = 10  inodes = 5  space = 1M", "process": "program = none  least = 2",
+          "interface": "device = none  speed = 100", "systemd": "unit = none.service"}
 
 
-def observe(name, lab, *fixtures):
+def probes_and_pills(lab, cluster):
+    disk = lab.directory + "/pills.disk"
+    checks = "".join("service %s { check %s { %s  interval = 2s } }\n" % (kind, kind, settings) for kind, settings in PROBES.items())
+    c = cluster(timing=NO_DEATH, service=None, groups=[group_text("web", ["alpha"], scenes.ADDRESS)], extra="""
+        watch local { hosts = 127.0.0.1  on = "group web"\n%s}
+        watchdog { device = %s/watchdog }
+        fence pill { agent = disk  node = {alpha, beta}  option = "device=%s" }\n""" % (checks, lab.directory, disk))
+    scenes.set_key(c, dict(recordings.load("4301bd2a/mirror-stream.txt"))["cluster-key"])
+    run(haven_program(), "disk", "init", disk, "-c", c.config_path("alpha"))
+    c.start()
+    trace = Trace(c["alpha"])
+    restart(c, c["alpha"])
+    wait_for(lambda: len(set(map(mask, sent(parse(trace.path), "haven-look", 1)))) >= 5 and "no armed watchdog" in str(c["alpha"].status()),
+             60, "the probes have run, and haven-pill has answered", 2)
+    calls = trace.end()
+    for kind in PROBES:
+        yield from invocation(calls, "haven-look", kind.encode())
+    yield "haven-look/reply", next(reply for reply in sent(calls, "haven-look", 1) if b"/run/none" in reply)
+    yield from invocation(calls, "haven-pill")
+    yield "haven-pill/keys", received(calls, "haven-pill", 3)[0]
+
+
+SCENES = {"local-processes": processes, "local-agents": agents, "local-addresses": addresses, "local-probes": probes_and_pills}
+
+
+def observe(name, request):
     """Returns the (label, bytes) pairs of the scene. LAB, BUILD and CGROUP stand for the directories of this computer."""
     if not shutil.which("strace"):
         pytest.skip("strace is not installed")
+    lab, scene = request.getfixturevalue("lab"), SCENES[name]
 
     def generalize(data):
         data = data.replace(lab.directory.encode(), b"LAB").replace(os.path.realpath(build()).encode(), b"BUILD")
         return re.sub(rb"/sys/fs/cgroup[^\0\n ]*?(?=/haven\.)", b"CGROUP", data)
-    return [(label, generalize(data)) for label, data in SCENES[name](lab, *fixtures)]
+    return [(label, generalize(data)) for label, data in scene(*map(request.getfixturevalue, inspect.signature(scene).parameters))]

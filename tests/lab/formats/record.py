@@ -7,6 +7,8 @@ import os
 import pathlib
 import re
 import struct
+import subprocess
+import time
 
 import pytest
 
@@ -22,12 +24,14 @@ import shared_disks
 import tracing
 from invitations import Invitation
 from lab import wait_for
+from lab.cloud_hetzner import HetznerAlias
 from lab.etcd import Etcd
 from lab.haven import NO_DEATH, group_text, haven_program, run
 from lab.probe import ECHO_PORT, start_echo
 from lab.tools import build, built
 from lab.upgrades import restart
 from local_formats import files
+from replica_cluster import Database
 from tracing import Trace, received, sent
 
 pytestmark = pytest.mark.memory
@@ -173,6 +177,19 @@ def test_monitored_pair(lab, cluster):
     save_helper_messages(calls)
 
 
+def open_sessions(calls, secret):
+    """Yields the (request, response) pairs of each session that the traced node has accepted."""
+    for requests, responses in tracing.connections(calls, ciphers.MAGIC):
+        if responses and requests[:100] == requests[:68] + ciphers.keyed(secret, b"C" + requests[:68]):
+            yield ciphers.open_session(secret, private_key(calls, responses[:32]), requests, responses)
+
+
+def administration_sessions(c, trace):
+    """Ends the trace, and returns the entries of each session."""
+    return [[entry for pair in session for entry in zip(("request", "response"), pair)]
+            for session in open_sessions(trace.end(), ciphers.admin_secret(ciphers.read_key(c.key_path)))]
+
+
 def test_administration(cluster):
     c = scenes.administered_pair(cluster)
     alpha, command = c.machine("alpha"), (haven_program(), "-s", c["alpha"].socket)
@@ -181,13 +198,30 @@ def test_administration(cluster):
     alpha.run(*command, "copy", "--yes")
     alpha.run("sh", "-c", "cat >/run/new.conf", input=c.text.replace("failback = manual", "failback = auto"))
     alpha.run(*command, "apply", "/run/new.conf")
-    calls, secret = trace.end(), ciphers.admin_secret(ciphers.read_key(c.key_path))
-    sessions = [ciphers.open_session(secret, private_key(calls, responses[:32]), requests, responses)
-                for requests, responses in tracing.connections(calls, ciphers.MAGIC) if requests.startswith(ciphers.MAGIC) and responses]
+    sessions = administration_sessions(c, trace)
     for name, operation in (("copy", b'"commit-paths"'), ("apply", b'"prepare"')):
-        session = next(s for s in sessions if any(operation in request for request, _ in s))
         save("admin-" + name, "The decrypted session of 'haven %s' with beta, which is in standby, in scenes.administered_pair()." % name,
-             [entry for pair in session for entry in zip(("request", "response"), pair)])
+             next(s for s in sessions if any(operation in message for _, message in s)))
+
+
+def save_sessions(name, comment, c, trace):
+    """Leaves out the sessions that only ask for the status, because they come at any time."""
+    sessions = [session for session in administration_sessions(c, trace) if session and session[0][1] != b'{"op":"status"}']
+    save(name, comment + " The decrypted sessions with beta, in scenes.administered_pair().",
+         [("cluster-key", pathlib.Path(c.key_path).read_bytes()),
+          *(entry for session in sessions for entry in [("session", b""), *session])])
+
+
+def test_undone_copy(cluster):
+    c = scenes.administered_pair(cluster)
+    alpha, command = c.machine("alpha"), (haven_program(), "-s", c["alpha"].socket)
+    c.haven("standby", "--wait", "beta")
+    alpha.run("sh", "-c", scenes.CAPABILITY + "/mnt/app/main.conf")
+    trace = Trace(c["beta"])
+    with scenes.immutable(c.machine("beta"), "/mnt/app/stray"):
+        assert "nothing was changed" in alpha.run(*command, "copy", "--yes", check=False).stderr
+    alpha.run(*command, "copy", "--yes")
+    save_sessions("admin-undo", "'haven copy' of a file with a capability, which first fails because 'stray' is immutable.", c, trace)
 
 
 def test_mirror(cluster):
@@ -254,13 +288,18 @@ def test_database_unit(lab, servers):
           ("replay", first(to_helper, b'"replay"'))])
 
 
-def test_superseded(lab):
-    """Only DRBD sets the member, so a program calls the release's encoder."""
+def build_with_release(directory, end, code):
+    """Builds a program from the release's libraries, its source file with this end of a path, and `code`. Returns its path."""
     source = pathlib.Path(json.loads(pathlib.Path(build(), "meson-info/meson-info.json").read_bytes())["directories"]["source"])
-    header = next(source.glob("src/**/database/protocol.h"))
     libraries = "-Wl,--start-group", *glob.glob(build() + "/src/**/*.a", recursive=True), "-Wl,--end-group", "-ljansson", "-lsodium"
-    run("cc", "-xc", "-", "-xnone", "-I", str(source / "src"), "-include", str(header), "-o", lab.directory + "/encode", *libraries,
-        input="""#include <stdio.h>
+    run("cc", "-xc", "-", "-xnone", "-D_GNU_SOURCE", "-I", str(source / "src"), "-include", str(next(source.glob("src/**/" + end))),
+        "-o", str(directory / "program"), *libraries, input=code)
+    return str(directory / "program")
+
+
+def test_superseded(tmp_path):
+    """Only DRBD sets the member, so a program calls the release's encoder."""
+    executable = build_with_release(tmp_path, "database/protocol.h", """#include <stdio.h>
         int main(void) {
                 static struct data_settings s = {.node = {{.name = "alpha"}, {.name = "beta"}}, .self = 1};
                 struct data_desired_state d = {.goal = DATA_GOAL_REPLICA, .epoch = {7, 129}, .set = 1, .order = 31, .superseded = true};
@@ -268,7 +307,52 @@ def test_superseded(lab):
                 fwrite(text, 1, data_desired_state_encode(&s, &d, text, sizeof(text)), stdout);
         }""")
     save("database-superseded", "The desired state of a DRBD replica whose peer has been promoted, from data_desired_state_encode().",
-         [("desired", run(lab.directory + "/encode").encode())])
+         [("desired", run(executable).encode())])
+
+
+def test_drbd_handler(tmp_path):
+    """The lab has no DRBD, so a program runs the release's side of haven-data."""
+    executable = build_with_release(tmp_path, "drbd/handler_socket.c", """int main(int argc, char **argv) {
+                struct drbd_handler_socket handler;
+                alarm(60);
+                for (drbd_handler_listen(&handler, argv[1]); !handler.split_brain; usleep(10000)) {
+                        drbd_handler_accept_requests(&handler);
+                        drbd_handler_reply_all(&handler, DRBD_FENCE_PEER_OUTDATED);
+                }
+        }""")
+    path, address, entries = str(tmp_path / "trace"), str(tmp_path / "handler"), []
+    with subprocess.Popen([executable, address]):
+        for word in ("fence-peer", "split-brain"):
+            run(*tracing.command(path), built("haven-drbd"), word, address, check=False)
+            (reply, request), = tracing.connections(tracing.parse(path), word.encode())
+            entries += [(word + "/request", request), (word + "/reply", reply)]
+    save("drbd-handler", "The messages of 'haven-drbd WORD SOCKET' for an outdated peer and for a split brain.", entries)
+
+
+def test_ipvs_services(tmp_path):
+    """The lab has no IPVS, so a program calls the release's function."""
+    executable = build_with_release(tmp_path, "director/saved_state.h", """#include <netinet/in.h>
+        int main(int argc, char **argv) {
+                static struct virtual_service s[] = {{.key = {AF_INET, IPPROTO_TCP, 80}}, {.key = {AF_INET6, IPPROTO_UDP, 53}},
+                                                     {.key = {AF_INET6, .mark = 21}}};
+                return ip_parse("10.77.0.111", &s[0].key.ip) || ip_parse("2001:db8::111", &s[1].key.ip) ||
+                       director_save_services(argv[1], &(struct lb_table){.service = s, .count = 3});
+        }""")
+    run(executable, str(tmp_path / "services"))
+    save("director-services", "The list of an IPVS director's services, from director_save_services().", files(tmp_path, "services"))
+
+
+def test_replay_target(request, lab):
+    db = Database(request, lab, "postgresql", 'delay = {"gamma=1h"}')
+    db.wait_set("alpha", "beta")
+    db.wait_text("gamma", "replicating from alpha")
+    until = int(time.time()) + 1
+    wait_for(lambda: time.time() > until + 1, 5, "that second has passed")
+    db.insert("alpha", "later")
+    db.wait_received("gamma", "alpha")
+    db.c.haven("database", "replay", "shop", "gamma", "until", time.strftime("%F %T UTC", time.gmtime(until)), timeout=120)
+    save("database-replay", "haven-data's file after 'haven database replay' until %s." % time.strftime("%F %T UTC", time.gmtime(until)),
+         files(db.c["gamma"].state_dir + "-data/shop.main", "replay-target"))
 
 
 def test_mysql(lab):
@@ -356,6 +440,34 @@ def test_cloud_helper(lab, cluster):
          zip(("request", "question", "permission", "reply"), (c.data for c in messages[at - 2:at + 2])))
 
 
+def test_cloud_companions(lab, cluster):
+    cloud = HetznerAlias(lab)
+    cloud.add_address("10.77.0.112")
+    s = clouds.Site(lab, cluster, cloud, body="address 10.77.0.112/32 { %s }" % cloud.settings(), timing=NO_DEATH).start()
+    trace = Trace(s.c["beta"])
+    restart(s.c, s.c["beta"])
+    header = struct.pack("II", 2, 1)  # the version, and CLOUD_CHECK_ASSIGNABLE
+    request = wait_for(lambda: next((m for m in received(tracing.parse(trace.path), "haven-cloud") if m.startswith(header)), None),
+                       120, "beta checks whether it could take an address", 2)
+    trace.end()
+    save("cloud-companions", "A request to haven-cloud on a standby whose group has the alias IPs 10.77.0.111 and 10.77.0.112.",
+         [("request", request)])
+
+
+def test_lease_filter(cluster):
+    """Needs bpftool. A later process reads only these two maps."""
+    c = cluster(timing=NO_DEATH, service=None, groups=[group_text("web", ["alpha"], scenes.ADDRESS)])
+    c.start()
+    descriptors = "".join(path.read_text() for path in pathlib.Path("/proc/%d/fdinfo" % c["alpha"].pid("core")).iterdir())
+    entries = []
+    for number in sorted(set(re.findall(r"map_id:\s*(\d+)", descriptors))):
+        name = json.loads(run("bpftool", "-j", "map", "show", "id", number))["name"]
+        if name == "gate_guarded" or name.endswith(".bss"):
+            element, = json.loads(run("bpftool", "-j", "map", "dump", "id", number))
+            entries += [(name + "/" + part, bytes(int(byte, 16) for byte in element[part])) for part in ("key", "value")]
+    save("lease-filter", "The maps of the lease filter on a node that has 10.77.0.111/24.", entries)
+
+
 def test_director(lab, cluster):
     start_echo(lab.add_client())
     director = """director front { backend = nft  masquerade = yes
@@ -373,8 +485,9 @@ def test_director(lab, cluster):
          [("input", b"".join(received(trace.end(), "haven-nft", 0))), *files(c["alpha"].run_dir, "director.*")])
 
 
-def test_description(servers):
-    c = scenes.application_pair(servers)
+@pytest.mark.parametrize("name", ["inspection", "inspection-capabilities"])
+def test_description(servers, name):
+    c = scenes.application_pair(servers, (scenes.CAPABILITY + "/etc/app/app.conf") * (name != "inspection"))
     c.start(timeout=120)
     c.wait_group("web", "alpha")
     trace = Trace(c["beta"])
@@ -389,7 +502,7 @@ def test_description(servers):
         return None
     entries = wait_for(exchanges, 300, "beta compares itself with alpha", 5)
     trace.end()
-    save("inspection", "A run of haven-inspect on the standby beta. The request contains the description of alpha.", entries)
+    save(name, "A run of haven-inspect on the standby beta. The request contains the description of alpha.", entries)
 
 
 def test_join(servers):
@@ -408,5 +521,5 @@ def test_join(servers):
 
 
 @pytest.mark.parametrize("name", local_formats.SCENES)
-def test_local_formats(lab, cluster, attach, switch, name):
-    save(name, "The result of local_formats.observe().", local_formats.observe(name, lab, cluster, attach, switch))
+def test_local_formats(request, name):
+    save(name, "The result of local_formats.observe().", local_formats.observe(name, request))

@@ -1,5 +1,7 @@
 """The clusters from which record.py takes samples, and on which test_samples.py replays them."""
 import concurrent.futures
+import contextlib
+import pathlib
 import socket
 import sys
 
@@ -40,6 +42,9 @@ alert webhook {
 alert exec { name = pager  command = "/bin/sh -c 'mkdir %s/paged || sleep 600; false'"  on = down  for = night:ssh  timeout = 10m }
 """
 FILES = "mkdir -p /mnt/app/conf.d; cd /mnt/app; echo 'workers 4' >main.conf; chmod 640 main.conf; ln -s main.conf link"
+OWN_ETC = """mkdir /run/etc /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work etc /etc
+mkdir -p /etc/haven"""
+CAPABILITY = "setcap cap_net_bind_service=ep "
 APPLICATION = r"""mkdir -p /var/lib/dpkg/info /usr/local/bin /etc/app; cd /var/lib/dpkg; echo 'workers 4' >/etc/app/app.conf
 for name in app plugin; do
     printf 'Package: %s\nStatus: install ok installed\nArchitecture: all\nDepends: app\n\n' $name >>status
@@ -63,13 +68,22 @@ def monitored_pair(lab, cluster):
     return c, witness, server
 
 
-def administered_pair(cluster):
+def set_key(c, key):
+    """`key` is the content of a recorded key file, or None for a new key."""
+    run(haven_program(), "keygen", c.key_path)
+    if key:
+        pathlib.Path(c.key_path).write_bytes(key)
+    return c
+
+
+def administered_pair(cluster, key=None):
     """Returns a running pair whose configuration has no path of the lab. Only alpha has the files that both should have."""
     c = cluster(timing={**NO_DEATH, "key": "/mnt/key"}, service=None,
                 groups=[group_text("web", ["alpha", "beta"], ADDRESS, failback="manual", body="same = {/mnt/app}")])
-    run(haven_program(), "keygen", c.key_path)
+    set_key(c, key)
     for machine in c.machines():
-        machine.run("sh", "-ec", "mount -t tmpfs -o mode=755 tmpfs /mnt; cp -p $0 $1 /mnt", c.key_path, c.config_path(machine.name))
+        machine.run("sh", "-ec", "mount -t tmpfs -o mode=755 tmpfs /mnt; cp -p $0 $1 /mnt\n" + OWN_ETC, c.key_path,
+                    c.config_path(machine.name))
     c.config_path = lambda name: "/mnt/haven.conf"
     c.machine("alpha").run("sh", "-ec", FILES)
     c.machine("beta").run("sh", "-ec", "mkdir /mnt/app; echo stray >/mnt/app/stray")
@@ -78,9 +92,16 @@ def administered_pair(cluster):
     return c
 
 
-def application_pair(servers):
+@contextlib.contextmanager
+def immutable(machine, path):
+    machine.run("chattr", "+i", path)
+    yield
+    machine.run("chattr", "-i", path)
+
+
+def application_pair(servers, prepare=""):
     web = group_text("web", ["alpha", "beta"], ADDRESS, first="same = {/etc/app}\nservice app { }")
-    return servers(timing=NO_DEATH, prepare=APPLICATION, groups=[web],
+    return servers(timing=NO_DEATH, prepare=APPLICATION + prepare, groups=[web],
                    units={"app": "[Service]\nExecStart=/usr/bin/python3 -m http.server 80\n"})
 
 

@@ -6,6 +6,7 @@ import os
 import pathlib
 import socket
 import struct
+import subprocess
 import sys
 
 import pytest
@@ -52,6 +53,10 @@ def assert_included(recorded, actual, name=""):
         assert recorded.keys() <= actual.keys(), name
         for key in recorded.keys() - {"disk", "saved"}:  # how this release prints its configuration, and a path of the lab
             assert_included(recorded[key], actual[key], key)
+    elif isinstance(recorded, list):
+        assert len(recorded) == len(actual), name
+        for pair in zip(recorded, actual):
+            assert_included(*pair, name)
     else:
         assert recorded == actual, name
 
@@ -96,6 +101,54 @@ def test_administration_requests_get_their_responses(cluster):
     assert "failback = auto" in beta.run("cat", "/mnt/haven.conf").stdout
 
 
+def load_sessions(sample):
+    """Returns the cluster key, and for each session a list of requests with their parsed responses."""
+    (_, key), *entries = recordings.load(sample)
+    sessions = []
+    for (label, data), (_, following) in zip(entries, entries[1:]):
+        if label == "session":
+            sessions.append([])
+        elif label == "request":
+            sessions[-1].append((data, json.loads(following)))
+    return key, sessions
+
+
+def replay_session(c, session):
+    with administration_of_beta(c) as client:
+        for request, response in session:
+            actual = client.ask(request)
+            assert ("error" in actual) == ("error" in response), (request, actual)
+            if "error" not in response:
+                assert_included(response, actual)
+
+
+def test_a_copy_is_undone_or_kept_as_requested(cluster):
+    key, (undone, kept) = load_sessions("next/admin-undo.txt")
+    c = scenes.administered_pair(cluster, key)
+    c.haven("standby", "--wait", "beta")
+    beta = c.machine("beta")
+    with scenes.immutable(beta, "/mnt/app/stray"):
+        replay_session(c, undone)
+    assert beta.run("ls", "-A", "/mnt/app").stdout == "stray\n"
+    replay_session(c, kept)
+    assert beta.run("sh", "-ec", "cd /mnt/app; ls -A; getcap *.conf").stdout.split() == [
+        "conf.d", "link", "main.conf", "main.conf", "cap_net_bind_service=ep"]
+
+
+@pytest.mark.parametrize("word, status", [("fence-peer", 4), ("split-brain", 0)])
+def test_drbd_handler_exits_with_the_reply(tmp_path, word, status):
+    sample, path = dict(recordings.load("4301bd2a/drbd-handler.txt")), str(tmp_path / "handler")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener:
+        listener.settimeout(60)
+        listener.bind(path)
+        listener.listen()
+        handler = subprocess.Popen([built("haven-drbd"), word, path])
+        with listener.accept()[0] as connection:
+            request = connection.recv(100)
+            connection.send(sample[word + "/reply"])
+    assert (request, handler.wait(60)) == (sample[word + "/request"], status)
+
+
 def test_locks_of_a_suspended_run_delay_a_move_for_its_grace_period(cluster):
     """The locks end the wait after 3 s. Without that of the grace period, the move would wait as long as the other is held."""
     c = cluster(timing=NO_DEATH)
@@ -119,6 +172,10 @@ def test_alert_helper_calls_a_webhook(lab):
     assert hook.output().splitlines()[0] == 'ops {"title": "[lab] test of alert chat from alpha"}'
 
 
+def run_inspection(node, request):
+    return json.loads(node.machine.run("sh", "-c", "/usr/local/libexec/haven/haven-inspect 3>&1", input=request).stdout)
+
+
 @pytest.mark.parametrize("sample", ["4301bd2a/inspection.txt", "next/inspection.txt"])
 def test_inspection_of_a_standby(servers, sample):
     """The standby is as it was recorded, and then loses what the description of its peer names."""
@@ -129,7 +186,7 @@ def test_inspection_of_a_standby(servers, sample):
     request, reply = (data.decode() for _, data in recordings.load(sample))
 
     def inspect():
-        return json.loads(beta.machine.run("sh", "-c", "/usr/local/libexec/haven/haven-inspect 3>&1", input=request).stdout)
+        return run_inspection(beta, request)
 
     assert_included({key: json.loads(reply)[key] for key in ("peers", "traffic")}, inspect())
     assert inspect()["description"]["same"] == json.loads(reply)["description"]["same"]
@@ -143,8 +200,19 @@ def test_inspection_of_a_standby(servers, sample):
         ("port-in-use", "service app")}
 
 
-@pytest.mark.parametrize("sample", ["4301bd2a/local-processes.txt", "4301bd2a/local-agents.txt", "4301bd2a/local-addresses.txt"])
-def test_local_formats_are_written_as_recorded(lab, cluster, attach, switch, sample):
-    present = local_formats.observe(pathlib.Path(sample).stem, lab, cluster, attach, switch)
+def test_capabilities_are_compared_with_the_description(servers):
+    c = scenes.application_pair(servers, scenes.CAPABILITY + "/etc/app/app.conf")
+    c.server["beta"].wait_up()
+    beta, request = c["beta"], dict(recordings.load("next/inspection-capabilities.txt"))["request"].decode()
+    beta.sh("systemctl daemon-reload\n" + c.prepare)
+    assert "same-path-differs" not in json.dumps(run_inspection(beta, request)["findings"])
+    beta.sh("setcap -r /etc/app/app.conf")
+    assert "in its file capabilities" in json.dumps(run_inspection(beta, request)["findings"])
+
+
+@pytest.mark.parametrize("sample", ["4301bd2a/local-processes.txt", "4301bd2a/local-agents.txt", "4301bd2a/local-addresses.txt",
+                                    "4301bd2a/local-probes.txt"])
+def test_local_formats_are_written_as_recorded(request, sample):
+    present = local_formats.observe(pathlib.Path(sample).stem, request)
     for label, data in recordings.load(sample):
         assert local_formats.mask(data) in [local_formats.mask(other) for name, other in present if name == label], label

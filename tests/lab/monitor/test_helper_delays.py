@@ -1,6 +1,7 @@
-"""The delays of a minute or more that the manual promises for fence devices, logins, cloud providers, databases and mirrors."""
+"""The delays of a minute or more that the manual promises for helper programs, databases and mirrors."""
 import json
 import os
+import sys
 
 import pytest
 
@@ -9,8 +10,9 @@ from lab import now, sleep, wait_for
 from lab.dashboard import certificate, fetch, set_password
 from lab.fake_database import FakeDatabase
 from lab.files import program
-from lab.haven import haven_program, run
+from lab.haven import group_text, haven_program, run
 from lab.health import problems, wait_healthy, wait_problem
+from lab.tools import built
 from lab.watched import lines
 from lab.witness import Witness
 
@@ -80,6 +82,19 @@ def test_session_ends_after_an_idle_hour_or_after_twelve_hours(lab, cluster):
     assert ask("active") == 401
 
 
+def test_command_of_a_director_is_killed_after_a_minute(lab, cluster):
+    command, notes = recorder(lab, "note began; exec sleep infinity")
+    director = """director front { backend = nft  virtual 10.77.0.111:80 { pool = farm }
+        pool farm { real 10.77.0.1:80 { on-down = %s }  check tcp { } } }""" % command
+    c = cluster(nodes=1, arbiter="none", service=None, groups=[group_text("lb", ["alpha"], "10.77.0.111", first=director)])
+    c.machine("alpha").run("sysctl", "-qw", "net.ipv4.ip_forward=1")
+    c.start(wait=False)
+    wait_for(notes, 30, "the command runs", 0.1)
+    sleep(59)
+    assert c.machine("alpha").pids("sleep")
+    wait_for(lambda: not c.machine("alpha").pids("sleep"), 2, "the command is killed")
+
+
 # Cloud providers
 
 def provider_pair(lab, cluster, command):
@@ -130,6 +145,17 @@ def test_error_that_returns_with_the_primary_delays_the_next_failover_by_ten_min
     db.c.wait_group("db", "beta", timeout=5)
 
 
+def test_unit_waits_15_minutes_for_permission_to_start(lab):
+    """A haven-data that waits for a primary accepts the request, and does not answer."""
+    machine = lab.add_node("alpha")
+    machine.run("mkdir", "/run/haven-unit")
+    machine.serve("data", sys.executable, "-Ic", "import socket, time; s = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)\n"
+                  "s.bind('/run/haven-unit/db.main.socket'); s.listen(); client = s.accept(); time.sleep(3600)")
+    began = now()
+    done = machine.run(built("haven-unit"), "ask", "db.main", "root", "mariadb.service", check=False, timeout=1000)
+    assert done.returncode == 255 and "is not ready" in done.stderr and 900 <= now() - began <= 901
+
+
 # Mirrors
 
 def mirrored_pair(cluster, settings=""):
@@ -165,3 +191,13 @@ def test_mass_deletion_is_reported_for_an_hour(cluster):
     sleep(deleted + HOUR - 1 - now())
     assert problems(s.c["beta"].status(), "mirror-mass-deletion")
     wait_for(lambda: not problems(s.c["beta"].status(), "mirror-mass-deletion"), 10, "the problem has ended")
+
+
+def test_slow_transfer_fails_a_switchover_after_a_minute_and_a_wait_after_five(cluster):
+    s = mirrored_pair(cluster, "rate = 10K  loss = 1h  start-timeout = 5m")
+    s.sh("alpha", "head -c 10M /dev/urandom >large")
+    for words, limit in (["move", "site", "beta"], 60), (["mirror", "wait"], 300):
+        began = now()
+        done = s.c.machine("alpha").run(*s.haven_command("alpha", *words), check=False, timeout=400)
+        assert done.returncode == 1 and limit <= now() - began <= limit + 11, (now() - began, done)
+    assert s.c.owner("site") == "alpha"

@@ -1,6 +1,8 @@
 """Faults that break the next failover are found by comparing the nodes, by configuration tests, and by checks from the other node."""
 import json
 import os
+import time
+from pathlib import Path
 
 import pytest
 
@@ -207,6 +209,18 @@ def test_a_recorded_description_is_understood(lab, cluster, sample, more):
     found = {(finding["code"], finding["object"]) for finding in inspect(alpha, peers=peers, groups=[web])}
     assert found == {("config-file-invalid", "node alpha"), ("port-in-use", "process app"), ("port-filtered", "port 80"),
                      ("route-missing", "route 10.9.0.0/16"), ("forwarding-differs", "setting net.ipv4.ip_forward")} | more
+
+
+@pytest.mark.parametrize("age, is_outdated", [(86400 - 600, False), (86400 + 1, True)])
+def test_a_standby_has_a_day_to_follow_an_update(lab, age, is_outdated):
+    alpha = lab.add_node("alpha")
+    alpha.run("sh", "-ec", "touch -d 2020-01-01 /run/list; mount --bind /run/list /var/lib/dpkg/info/dpkg.list")
+    description = json.loads(Path(__file__).with_name("description-6.json").read_bytes())
+    description["groups"]["web"]["versions"]["process app"]["dpkg"] = {
+        "version": alpha.run("dpkg-query", "-Wf", "${Version}.1", "dpkg").stdout, "time": int(time.time()) - age}
+    web = {"name": "web", "owner": "beta", "is_standby": True, "nodes": ["alpha", "beta"], "programs": [{"object": "process app"}]}
+    findings = inspect(alpha, peers={"beta": {"address": "10.77.0.2", "description": json.dumps(description)}}, groups=[web])
+    assert any(finding["code"] == "package-outdated" for finding in findings) == is_outdated
 
 
 def test_an_unknown_code_in_accept_is_a_warning(cluster):

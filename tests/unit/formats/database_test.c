@@ -2,17 +2,23 @@
 #include "recording.h"
 
 #include "base/cleanup.h"
+#include "base/net/socket.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
+#include "database/drbd/drbd.h"
 #include "database/mariadb/clone/encrypted_stream.h"
 #include "database/operation_protocol.h"
 #include "database/persistent_state.h"
+#include "database/replay_target.h"
 
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define MESSAGES "4301bd2a/database-helper.txt"
 #define FILES    "4301bd2a/database-state.txt"
+#define HANDLER  "4301bd2a/drbd-handler.txt"
 #define STREAM   "4301bd2a/mariadb-stream.txt"
 
 enum { ALPHA, BETA };
@@ -133,6 +139,43 @@ static void test_state_and_marker(void **state)
         assert_int_equal(data_marker_validate(s, &saved), DATA_REPLICA_STALE);
 }
 
+static void test_replay_target(void **state)
+{
+        static struct data_context d;
+
+        recording_save(recording_get("next/database-replay.txt", "replay-target"), "replay-target");
+        text_format(d.settings.memory, sizeof(d.settings.memory), "%s/memory", recording_directory());
+        assert_int_equal(data_target_load(&d), 0);
+        assert_string_equal(data_target_format(d.replay_target, (char[DATA_TIME_TEXT_SIZE]){0}),
+                            "2027-01-04 02:36:22+00");
+}
+
+static void assert_handler_exchange(struct drbd_handler_socket *handler, const char *word)
+{
+        struct recording request = recording_get(HANDLER, PATH_FORMAT("%s/request", word));
+        auto_close int fd = socket_connect_unix(PATH_FORMAT("%s/handler", recording_directory()),
+                                                SOCK_SEQPACKET, span_s(10));
+        char reply[8];
+
+        assert_int_equal(send(fd, request.bytes, request.size, 0), request.size);
+        drbd_handler_accept_requests(handler);
+        drbd_handler_reply_all(handler, DRBD_FENCE_PEER_OUTDATED);
+        ssize_t n = recv(fd, reply, sizeof(reply), 0);
+        assert_bytes_as_recorded(recording_get(HANDLER, PATH_FORMAT("%s/reply", word)), reply, (size_t)n);
+}
+
+static void test_drbd_handler(void **state)
+{
+        struct drbd_handler_socket handler;
+
+        assert_int_equal(drbd_handler_listen(&handler, PATH_FORMAT("%s/handler", recording_directory())), 0);
+        assert_handler_exchange(&handler, "fence-peer");
+        assert_false(handler.split_brain);
+        assert_handler_exchange(&handler, "split-brain");
+        assert_true(handler.split_brain);
+        close(handler.listen_fd);
+}
+
 static void test_mariadb_stream(void **state)
 {
         auto_close int fd = recording_open_socket(recording_get(STREAM, "sender"));
@@ -157,6 +200,7 @@ int main(void)
                 cmocka_unit_test(test_messages),         cmocka_unit_test(test_operation),
                 cmocka_unit_test(test_superseded),       cmocka_unit_test(test_unit_and_replay),
                 cmocka_unit_test(test_state_and_marker), cmocka_unit_test(test_mariadb_stream),
+                cmocka_unit_test(test_replay_target),    cmocka_unit_test(test_drbd_handler),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

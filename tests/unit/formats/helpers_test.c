@@ -1,10 +1,13 @@
 /* Recorded messages between haven-core and its smaller helpers. Most are structs, so their layout is the format. */
 #include "recording.h"
 
+#include "director/nft/backend.c" /* NOLINT(bugprone-suspicious-include) */
+
 #include "base/cleanup.h"
 #include "base/text.h"
 #include "director/nft/protocol.h"
 #include "director/saved_state.h"
+#include "net/address/lease_gate/maps.h"
 #include "net/cloud/ipc.h"
 #include "net/tcp/ipc.h"
 #include "quorum/disk/ipc.h"
@@ -14,6 +17,7 @@
 #define CLOUD    "4301bd2a/cloud-helper.txt"
 #define TCP      "4301bd2a/tcp-helper.txt"
 #define DIRECTOR "4301bd2a/director.txt"
+#define FILTER   "4301bd2a/lease-filter.txt"
 
 enum { ALPHA, BETA };
 
@@ -48,6 +52,29 @@ static void test_cloud_helper(void **state)
         assert_true(r->reply.result == CLOUD_OK && r->reply.calls == 1 && r->reply.accepted == 1);
         assert_string_equal(r->ids.action, "2");
         assert_true(r->ids.action_began.us == 0x657339f1 && r->ids.has_primary_ip == 1);
+}
+
+static void test_companions_of_a_check(void **state)
+{
+        const struct cloud_request_message *m =
+                recording_get_struct("next/cloud-companions.txt", "request", sizeof(*m));
+
+        assert_true(m->request.operation == CLOUD_CHECK_ASSIGNABLE && m->companion_count == 1);
+        assert_ip(&m->request.vip.ip, "10.77.0.111");
+        assert_ip(&m->companion[0], "10.77.0.112");
+}
+
+static void test_lease_filter(void **state)
+{
+        const struct gate_key *key = recording_get_struct(FILTER, "gate_guarded/key", sizeof(*key));
+        const struct gate_entry *entry = recording_get_struct(FILTER, "gate_guarded/value", sizeof(*entry));
+        const struct gate_shared *shared =
+                recording_get_struct(FILTER, "gate_bpf.bss/value", sizeof(*shared));
+
+        assert_memory_equal(key->bytes + 10, "\xff\xff\x0a\x4d\x00\x6f", 6);
+        assert_true(entry->mode == GATE_LEASED && entry->prefix == 24 && !entry->has_handover);
+        assert_true(shared->lease_end_ns == 4316103295000 && shared->instance == 0x8a8f9e6a &&
+                    !shared->has_macs);
 }
 
 static void test_disk_helper(void **state)
@@ -124,6 +151,41 @@ static void test_director(void **state)
         director_drains_free(&drains);
 }
 
+/* A restarted director keeps the kernel's table if the saved hash is that of the table that it wants. */
+static void test_digests_of_a_table(void **state)
+{
+        struct recording input = recording_get(DIRECTOR, "input");
+        const char *first_table = strchr(input.text, '\n') + 1;
+        auto_fclose FILE *from = fmemopen((void *)first_table, strlen(first_table), "r");
+        static struct director d;
+        struct saved_state saved;
+        struct lb_table table;
+
+        recording_save(recording_get(DIRECTOR, "director.lb.front.nft"), "front.nft");
+        text_format(d.state_prefix, sizeof(d.state_prefix), "%s/front", recording_directory());
+        assert_true(load_saved_state(&d, &saved));
+        assert_string_equal(saved.digest, "d8c9c58de035d685");
+        assert_int_equal(nft_protocol_read_table(from, &table), 0);
+        assert_int_equal(hash_table_contents(&table), saved.table_hash);
+        lb_table_free(&table);
+}
+
+static void test_services_of_a_director(void **state)
+{
+        struct recording r = recording_get("4301bd2a/director-services.txt", "services");
+        struct lb_table table;
+
+        director_load_services(recording_save(r, "services"), &table);
+        assert_int_equal(table.count, 3);
+        const struct lb_service_key *tcp = &table.service[0].key, *udp = &table.service[1].key;
+        assert_true(tcp->protocol == IPPROTO_TCP && tcp->port == 80);
+        assert_ip(&tcp->ip, "10.77.0.111");
+        assert_true(udp->protocol == IPPROTO_UDP && udp->port == 53);
+        assert_ip(&udp->ip, "2001:db8::111");
+        assert_true(table.service[2].key.family == AF_INET6 && table.service[2].key.mark == 21);
+        lb_table_free(&table);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -131,6 +193,10 @@ int main(void)
                 cmocka_unit_test(test_disk_helper),
                 cmocka_unit_test(test_tcp_helper),
                 cmocka_unit_test(test_director),
+                cmocka_unit_test(test_companions_of_a_check),
+                cmocka_unit_test(test_lease_filter),
+                cmocka_unit_test(test_digests_of_a_table),
+                cmocka_unit_test(test_services_of_a_director),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

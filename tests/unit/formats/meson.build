@@ -9,6 +9,8 @@ recording = declare_dependency(
 
 # A function that a test defines takes precedence over the one in a library.
 replaces = {'link_args': '-Wl,--allow-multiple-definition'}
+# The other functions of these sources need the rest of haven-data, so the linker must drop them.
+drops = {'c_args': '-ffunction-sections', 'link_args': '-Wl,--gc-sections'}
 core_lib = static_library('core-objects', objects: haven_core.extract_all_objects(recursive: false))
 format_tests = {
   'alerts': {'dependencies': [alert, heartbeat, watch]},
@@ -16,7 +18,11 @@ format_tests = {
   'cluster': {'dependencies': [heartbeat, state]},
   'control': {'dependencies': [api, libhaven_dep]},
   'core': replaces + {'dependencies': helpers['haven-core']['dependencies'], 'link_with': core_lib},
-  'database': {'dependencies': [data_ipc], 'sources': '../../../src/database/mariadb/clone/encrypted_stream.c'},
+  'database': drops + {
+    'dependencies': [data_ipc],
+    'sources': ['../../../src/database/drbd/handler_socket.c', '../../../src/database/mariadb/clone/encrypted_stream.c',
+                '../../../src/database/replay_target.c'],
+  },
   'helpers': {'dependencies': [director, disk_format]},
   'join': {'dependencies': [join]},
 }
@@ -24,9 +30,8 @@ if is_variable('mirror_lib')
   format_tests += {'admin': {'dependencies': [admin]}, 'mirror': {'dependencies': [heartbeat, mirror]}}
 endif
 if mariadb.found()
-  # The other functions of these files need the rest of haven-data, so the linker must drop them.
-  format_tests += {'mysql': {
-    'dependencies': [data_ipc, mariadb.as_system()], 'c_args': '-ffunction-sections', 'link_args': '-Wl,--gc-sections',
+  format_tests += {'mysql': drops + {
+    'dependencies': [data_ipc, mariadb.as_system()],
     'sources': ['../../../src/database/mysql/scheduled_events.c', '../../../src/database/mysql_family/data_directory.c'],
   }}
 endif
