@@ -42,7 +42,7 @@ def find(end):
 
 @functools.lru_cache(maxsize=None)
 def code_of(path):
-    comment = r"/\*.*?\*/" if path.suffix == ".c" else r'^ *#[^\n]*|^ *""".*?"""'
+    comment = r"/\*.*?\*/" if path.suffix == ".c" else r'^ *#[^\n]*|(?:\A|:\n) *""".*?"""'
     return re.sub(comment, "", path.read_text(encoding="utf-8"), flags=re.DOTALL | re.MULTILINE)
 
 

@@ -67,6 +67,9 @@ int data_side_job_start(struct data_context *d, const char *name, char *const ar
 {
         return -ENOSYS;
 }
+void data_unit_save_suspension(const char *text)
+{
+}
 int maria_clear_saved_position(struct data_context *d)
 {
         return 0;
@@ -82,10 +85,9 @@ bool maria_stop_io_thread(struct maria_engine *m)
         return true;
 }
 
-static void stopped_primary_serves_for_a_minute_while_its_replica_lags(void **state)
+static void stopped_primary_serves_for_a_minute_during_a_long_write(void **state)
 {
-        context.observed.waits = 1 << 1;
-        context.observed.replica[1].behind_seconds = 3;
+        context.observed.long_write = true;
         data_suspension_inspect(&context);
         context.hold = DATA_HOLD_ADMINISTRATOR;
         now_ms += MINUTE_MS - 1;
@@ -129,7 +131,7 @@ static void failed_upgrade_is_repeated_every_minute(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test_setup(stopped_primary_serves_for_a_minute_while_its_replica_lags, reset),
+                cmocka_unit_test_setup(stopped_primary_serves_for_a_minute_during_a_long_write, reset),
                 cmocka_unit_test_setup(fourth_full_copy_waits_for_30_minutes, reset),
                 cmocka_unit_test_setup(failed_upgrade_is_repeated_every_minute, reset),
         };

@@ -327,6 +327,8 @@ def test_the_backing_file_is_allocated_and_uses_direct_io(node):
 
 
 def test_slow_flushes_are_reported(node):
+    node.act("create", size=32 * MIB)
+    node.act("attach")
     node.configure(node.path)
     for age, is_late in (6, True), (-60, False):
         (node.root.parent / "flushed").write_text("%d\n" % ((time.monotonic() - age) * 1000))
