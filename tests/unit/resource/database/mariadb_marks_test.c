@@ -31,8 +31,8 @@ static struct data_context d = {.engine_state = &m, .settings = {.data = "/tmp/h
 static char statement[256];
 static bool invalidated;
 
-const struct maria_flavor maria_flavor = {.shutdown_file = "aria_log_control",
-                                          .read_on_disk_state = maria_read_binlog_end,
+const struct data_engine data_engine = {.shutdown_file = "aria_log_control"};
+const struct maria_flavor maria_flavor = {.read_on_disk_state = maria_read_binlog_end,
                                           .find_nontransactional_tables = maria_find_nontransactional_tables};
 
 /* Replacements for the parts of the engine that need a server or a machine. */
