@@ -86,7 +86,7 @@ static void append_node(struct output_buffer *f, const struct data_settings *s,
         const char *address = data_node_address(&s->node[node]);
         bool six = strchr(address, ':') != NULL;
 
-        append_format(f, "    on %s {\n", name);
+        append_format(f, "    on \"%s\" {\n", name);
         if (d->version >= 9)
                 append_format(f, "        node-id %u;\n", node % 32);
         append_format(f, "        address %s%s%s:%u;\n    }\n", six ? "ipv6 [" : "", address, six ? "]" : "",
@@ -101,7 +101,8 @@ size_t drbd_resource_file_format(const struct data_settings *s, const struct drb
         if (!is_quotable(s->disk) || !is_shell_safe(d->device) || !is_shell_safe(d->program) ||
             !is_shell_safe(d->socket) || !is_shell_safe(d->host) || !is_shell_safe(d->secret))
                 return 0;
-        append_format(&f, DRBD_RESOURCE_FILE_HEADER ", which is where to change it.\nresource %s {\n",
+        /* Names are quoted, because they can be keywords such as `net`. */
+        append_format(&f, DRBD_RESOURCE_FILE_HEADER ", which is where to change it.\nresource \"%s\" {\n",
                       s->resource);
         append_format(&f, "    device %s;\n    disk \"%s\";\n", d->device, s->disk);
         if (d->is_volume)

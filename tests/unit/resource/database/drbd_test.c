@@ -469,13 +469,13 @@ static void test_file(void **state)
 
         size_t n = drbd_resource_file_format(&s, &f, text);
         assert_true(n > 0 && n == strlen(text));
-        assert_non_null(strstr(text, "resource shop {\n"));
+        assert_non_null(strstr(text, "resource \"shop\" {\n"));
         assert_non_null(strstr(text, "    disk \"/dev/vg0/shop\";\n"));
         assert_non_null(strstr(text, "disk {\n        fencing resource-and-stonith;\n"));
         assert_non_null(strstr(text, "fence-peer \"/usr/libexec/haven/haven-drbd fence-peer "
                                      "/var/lib/haven-data/files.shop/ask\";\n"));
-        assert_non_null(strstr(text, "on web1.example.org {\n        address 10.0.0.1:7789;\n"));
-        assert_non_null(strstr(text, "on web2 {\n        address ipv6 [fd00::2]:7789;\n"));
+        assert_non_null(strstr(text, "on \"web1.example.org\" {\n        address 10.0.0.1:7789;\n"));
+        assert_non_null(strstr(text, "on \"web2\" {\n        address ipv6 [fd00::2]:7789;\n"));
         assert_null(strstr(text, "node-id"));
 
         assert_true(drbd_resource_file_parse(text, device, disk));
