@@ -244,7 +244,7 @@ static void follow_volume_creation(struct added_groups *added, json_t *entry, co
         const char *group = json_get_string(entry, "group");
         const struct problem *failure = find_problem(v, group, &problem_volume_failing);
 
-        if (!TEXT_IS_ONE_OF(json_get_string(entry, "state"), "blocked", "stopped") || has_offline_node(v))
+        if (!TEXT_IS_ONE_OF(json_get_string(entry, "state"), "blocked", "stopped"))
                 return;
         if (failure) {
                 json_object_set_new(entry, "text",
@@ -253,7 +253,7 @@ static void follow_volume_creation(struct added_groups *added, json_t *entry, co
                                                  failure->cause));
                 return;
         }
-        if (find_problem(v, group, &problem_volume_incomplete))
+        if (find_problem(v, group, &problem_volume_incomplete) && !has_offline_node(v))
                 added->deadline = instant_add(instant_now(), VOLUME_START_TIMEOUT);
         else if (instant_reached(instant_now(), added->deadline))
                 return;
