@@ -90,6 +90,10 @@ static json_t *last_stop_to_json(const struct core *core, int group, const struc
         if (index >= engine_resource_count(core->engine, group))
                 return NULL;
         struct engine_resource_view view = engine_get_resource_view(core->engine, group, index);
+        /* A program that is being restarted, as for a volume, has not opened its journal yet. */
+        if (core_group_running_node(core, group, instant_now()) == core->self &&
+            strcmp(view.state, "started") != 0)
+                return NULL;
         return view.stop_ended_us && strcmp(view.name, r->name) == 0
                        ? json_pack("{s:I, s:I}", "began_us", (json_int_t)view.stop_began_us, "ended_us",
                                    (json_int_t)view.stop_ended_us)
