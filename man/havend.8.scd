@@ -200,7 +200,7 @@ havend does not start without CAP_NET_RAW. Without another of these capabilities
 :  Only program code is locked, up to the limit. Paging can delay heartbeats.
 |  CAP_SYS_NICE, or an RLIMIT_RTPRIO of at least 3
 :  realtime-priority
-:  CPU load can delay heartbeats.
+:  CPU load can delay heartbeats. If only real-time scheduling is refused, haven runs with the nice value -20.
 |  CAP_SYS_RESOURCE
 :  oom-protection
 :  The OOM killer may choose the supervisor.

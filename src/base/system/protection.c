@@ -153,6 +153,9 @@ int protection_set_realtime(struct protections *p, int priority)
                 return 0;
         int error = -errno;
         record_realtime_error(p, error);
+        /* A kernel with real-time budgets for cgroups refuses even root, but permits this. */
+        if (sched_setscheduler(0, SCHED_OTHER | SCHED_RESET_ON_FORK, &(struct sched_param){0}) == 0)
+                (void)setpriority(PRIO_PROCESS, 0, PRIO_MIN);
         return error;
 }
 

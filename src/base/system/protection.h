@@ -39,7 +39,8 @@ const char *protection_name(enum protection which);
  * limit, or a negative errno for any other failure. */
 int protection_lock_memory(struct protections *p);
 
-/* Switches to SCHED_RR, which child processes do not inherit. Returns 0 or a negative errno. */
+/* Switches to SCHED_RR, which child processes do not inherit. Returns 0 or a negative errno. After an error, the process has
+ * the highest ordinary priority, if that is permitted. */
 int protection_set_realtime(struct protections *p, int priority);
 
 /* These two functions record that OOM protection or cgroup tracking is unavailable. `error` is a negative
