@@ -52,8 +52,8 @@ A *mirror* _DIRECTORY_ section replicates that directory tree, which must exist 
 	this limit. Default: 10M.
 
 *keep-deleted* = _TIME_
-	The time for which replicas keep deleted files; see *DELETED FILES*. It begins again if the clock steps forward.
-	Range: 1s to 365d, or *off*. Default: 1d.
+	The time for which replicas keep deleted files; see *DELETED FILES*. It begins again if the clock steps forward, or
+	if havend starts and finds a file that expired more than an hour ago. Range: 1s to 365d, or *off*. Default: 1d.
 
 *keep-deleted-size* = _NUMBER_
 	The space, in bytes, that deleted files can use on each replica. Default: 1G.

@@ -293,6 +293,7 @@ static bool usage_evict_from_share(struct trash_usage *u, int trash, struct tras
 #define CHECK_INTERVAL_US        500000
 #define CHECKS_PER_RECORD_EXPIRY 120
 #define CLOCK_STEP_MIN_NS        (60 * NS_PER_SECOND)
+#define OVERDUE_MAX_NS           (3600 * NS_PER_SECOND) /* A reboot is shorter. */
 /* interval at which the used space is counted again, because an administrator may remove files from the
  * trash */
 #define RECOUNT_INTERVAL_NS    (3600 * NS_PER_SECOND)
@@ -485,14 +486,37 @@ int64_t trash_expiry_time(struct trash_clock *c, int64_t wall_ns, int64_t boot_n
         return boot_ns < c->paused_until_ns ? -1 : wall_ns - keep_ns;
 }
 
+/* The clock might have stepped before this process started. A file that is long overdue therefore counts as a step. */
+static struct trash_clock start_clock(const struct trash *t, int64_t boot_ns)
+{
+        char oldest[TRASH_GENERATION_SIZE];
+
+        if (!trash_find_next_generation(t->dir, "", oldest))
+                return (struct trash_clock){0};
+        int64_t latest_ns = trash_parse_generation_time(oldest) * NS_PER_SECOND + t->keep_ns + OVERDUE_MAX_NS;
+        return (struct trash_clock){.has_offset = true, .offset_ns = latest_ns - boot_ns};
+}
+
+/* Returns the time of deletion up to which files have expired, or -1. */
+static int64_t read_clock(struct trash *t, struct trash_clock *clock)
+{
+        LOCK_SCOPE(&t->lock);
+        int64_t boot_ns = clock_now_ns(CLOCK_BOOTTIME);
+
+        if (t->dir == -1)
+                return -1;
+        if (!clock->has_offset)
+                *clock = start_clock(t, boot_ns);
+        return trash_expiry_time(clock, clock_now_ns(CLOCK_REALTIME), boot_ns, t->keep_ns);
+}
+
 static void *run_cleanup_thread(void *user)
 {
         struct trash *t = user;
         struct trash_clock clock = {0};
 
         for (unsigned i = 0;; i++, usleep(CHECK_INTERVAL_US)) {
-                int64_t expired = trash_expiry_time(&clock, clock_now_ns(CLOCK_REALTIME),
-                                                    clock_now_ns(CLOCK_BOOTTIME), t->keep_ns);
+                int64_t expired = read_clock(t, &clock);
                 recount_used_space_if_due(t);
                 pthread_mutex_lock(&t->lock);
                 if (t->dir != -1 && i % CHECKS_PER_RECORD_EXPIRY == 0)

@@ -259,6 +259,18 @@ static void a_forward_step_of_the_clock_expires_nothing(void **state)
         assert_int_equal(trash_expiry_time(&c, 201 * day, day + 4 * hour, day), 200 * day);
 }
 
+/* The size limit shows when the thread has run. */
+static void a_start_with_a_clock_far_ahead_expires_nothing(void **state)
+{
+        close(trash_open(&p.node[0].m.tree, true));
+        sh(0, "cd " KEPT
+              "; mkdir 2023-11-14_22.14.0; head -c 2M /dev/urandom | split -d -b 64K - 2023-11-14_22.14.0/f");
+        trash_attach(trash, &p.node[0].m.tree);
+        sh(0, "cd " KEPT
+              "; timeout 60 sh -c 'while test $(find . -name \"f*\" | wc -l) -gt 16; do sleep 1; done'; "
+              "test $(find . -name 'f*' | wc -l) -ge 15");
+}
+
 #define KEEPING(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 int main(int argc, char **argv)
@@ -272,6 +284,7 @@ int main(int argc, char **argv)
                 KEEPING(a_kept_file_has_the_names_that_the_primary_used),
                 KEEPING(records_of_dropped_files_keep_their_format_and_expire),
                 cmocka_unit_test(a_forward_step_of_the_clock_expires_nothing),
+                KEEPING(a_start_with_a_clock_far_ahead_expires_nothing),
                 KEEPING(an_exceeded_quota_costs_only_that_user_s_files),
                 KEEPING(a_restore_refuses_an_owner_that_is_in_doubt),
         };
