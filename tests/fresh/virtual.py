@@ -62,7 +62,7 @@ class VirtualMachine(DebianMachine):
                                         "link set guest master cable up", "link set %s master cable" % self.net, "link set cable up"])
         self.lab.batch(self.netns, ["addr flush dev " + self.net])
         Machine.power_on(self)
-        Machine.start(self, "console", "sh", "-c", PREFER, self.directory, *self.emulator())
+        self.console = Machine.start(self, "console", "sh", "-c", PREFER, self.directory, *self.emulator())
 
     def emulator(self):
         return [QEMU, "-nodefaults", "-display", "none", "-serial", "stdio", "-kernel", "vmlinuz", "-initrd", "initrd.img",
@@ -86,8 +86,8 @@ class VirtualMachine(DebianMachine):
             run(*self.ssh("-O", "exit"), check=False)
 
     def run(self, *command, check=True, timeout=300, input=None):
-        done = subprocess.run([*self.ssh(), shlex.join(map(str, command))], capture_output=True, text=True, input=input or "", timeout=timeout,
-                              check=False)
+        done = subprocess.run([*self.ssh(), shlex.join(map(str, command))], capture_output=True, text=True, input=input or "",
+                              timeout=timeout, check=False)
         if check and done.returncode != 0:
             raise RuntimeError("%s: %s: exit %d: %s" % (self.name, command[-1], done.returncode, (done.stderr or done.stdout).strip()))
         return done
@@ -106,6 +106,12 @@ class VirtualMachine(DebianMachine):
         super().switch_on()
         self.wait_up()
         return now()
+
+    def shut_down(self):
+        self.run(*ENVIRONMENT, "poweroff", check=False)
+        self.disconnect()
+        wait_for(lambda: not self.console.alive(), BOOT_SECONDS, self.name + " has halted", 1)
+        self.cut_power()
 
     def reboot(self):
         earlier = self.boot_id()

@@ -30,7 +30,7 @@ NOT_SANITIZED = [
     "lab/cluster/test_containers.py::test_cap_ipc_lock_lifts_a_finite_limit"]
 INSTALLATION = ["fresh/test_install.py", "fresh/test_package.py", "fresh/test_frozen_unit.py"]
 UNMODIFIED = ["fresh/test_unmodified.py", "fresh/test_databases.py", "fresh/test_tutorials.py", "fresh/test_upgrades.py",
-              "fresh/test_copied_units.py", "fresh/test_setup.py"]
+              "fresh/test_copied_units.py", "fresh/test_setup.py", "fresh/test_volumes.py"]
 YEAR = "fresh/test_year.py"
 WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
 PLUGIN = ["-p", "runner.plugin"]
@@ -92,7 +92,8 @@ class Plan:
         self.add_linters()
 
     def add_platforms(self):
-        cross, debian_12 = "fresh/test_cross.py", ["fresh/test_ansible.py", "fresh/test_virtual_machines.py"]
+        cross, debian_12 = "fresh/test_cross.py", ["fresh/test_ansible.py", "fresh/test_virtual_machines.py",
+                                                   "fresh/test_virtual_volumes.py"]
         self.add_pytest("debian-12/", [*INSTALLATION, *debian_12], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", INSTALLATION, HAVEN_DEBIAN="trixie")
         self.add_pytest("cross/", [cross], HAVEN_DEBIAN="trixie")
