@@ -160,7 +160,7 @@ def test_second_server_keeps_the_services_and_the_first_cannot_return(debian):
     site.web1.wait_up()
     assert site.web1.sh("haven wait group web started --timeout 15s", check=False).returncode == 1
     site.web1.sh("! ip address | grep -F 192.168.0.111")
-    assert site.web1.sh("haven teardown --yes", check=False).returncode == 1
+    assert site.web1.sh("haven teardown --yes --force", check=False).returncode == 1
     site.wait_served()
     assert site.lost(site.web2) == []
 

@@ -4,6 +4,7 @@
 #include "api/view.h"
 #include "base/cleanup.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/memory_file.h"
@@ -20,6 +21,7 @@
 #define EMPTYING_CONFIG  PATH_STATE_DEFAULT "/teardown.conf"
 #define INDENT           "    "
 #define POLL_INTERVAL_US 200000
+#define KEEPER_TIMEOUT   span_s(120)
 #define SETTLE_TIMEOUT   span_s(60)
 #define HAVEN(socket, ...)                                                                                   \
         TOOL_ARGV(PATH_FORMAT("/proc/%d/exe", (int)getpid()), "--socket", socket, __VA_ARGS__)
@@ -215,4 +217,16 @@ void teardown_dismiss_nodes(const char *socket, const json_t *plan)
                 else if (!n->self)
                         printf("%s cannot be reached, and has outdated data; on %s, run: systemctl disable --now havend\n",
                                n->name, n->name);
+}
+
+void teardown_wait_for_keeper(const char *socket, const json_t *plan)
+{
+        for (instant until = instant_add(instant_now(), KEEPER_TIMEOUT); instant_before(instant_now(), until);
+             usleep(POLL_INTERVAL_US)) {
+                auto_free struct view *v = teardown_fetch_status(socket);
+                const struct view_node *keeper =
+                        v ? view_find_node(v, json_get_string(plan, "keeper")) : NULL;
+                if (!keeper || strcmp(keeper->state, "offline") == 0)
+                        return;
+        }
 }

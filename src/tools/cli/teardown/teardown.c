@@ -159,6 +159,10 @@ static bool check_cluster(const struct request *request, const struct view *v)
         else if (!v->quorum_held)
                 cli_fail(
                         "this node has no quorum, so it is unknown which node has the current data; see 'haven status'");
+        else if (strcmp(view_find_node(v, v->self)->state, "standby") == 0)
+                cli_fail(
+                        "this node is in standby; if another node has kept the services, run 'systemctl disable --now havend' here, and otherwise 'haven online %s'",
+                        v->self);
         else if (offline && strcmp(v->strength, "strong") != 0 && !request->is_forced)
                 cli_fail(
                         "%s is offline, and could start the groups when it returns; start it first, or add --force if havend will never run there again",
@@ -204,6 +208,8 @@ static enum cli_status carry_out(const char *socket, json_t *record)
         /* The services must return even if the change of addresses has disconnected the terminal. */
         signal(SIGHUP, SIG_IGN);
         signal(SIGPIPE, SIG_IGN);
+        if (is_leaving)
+                teardown_wait_for_keeper(socket, plan);
         if (v)
                 teardown_dismiss_nodes(socket, plan);
         if (!teardown_restore_server(plan))
@@ -247,6 +253,8 @@ static enum cli_status end_cluster(const struct request *request, json_t *record
                 return CLI_FAILED;
         if (!save_configuration(record) || (c && !teardown_empty_volumes(request->socket, c)))
                 return CLI_FAILED;
+        if (v)
+                json_object_set_new(plan, "keeper", json_string(v->self));
         if (c && !v)
                 puts("if another node has joined already, run there: systemctl disable --now havend");
         json_object_set(record, "teardown", plan);

@@ -3,7 +3,8 @@
  *
  * The *plan* is what each node must do once the cluster has ended. It is the member `teardown` of the record in former.h:
  *
- *   is_leaving  This node is not the one that keeps the services.
+ *   keeper      the node that keeps the services
+ *   is_leaving  This node is another one.
  *   databases   {GROUP.NAME: {engine, data, user, unit}}
  *   projects    {NAME: the set of its compose files}
  *   volumes     {GROUP.NAME: NAME}
@@ -32,6 +33,8 @@ bool teardown_gather_groups(const char *socket, const struct config *c, bool is_
 bool teardown_empty_volumes(const char *socket, const struct config *c);
 /* cluster.c. Makes the other nodes carry out the plan, and names those that cannot be reached. */
 void teardown_dismiss_nodes(const char *socket, const json_t *plan);
+/* cluster.c. Waits for a while until the keeper has stopped, which takes longer if it loses its replicas or its quorum. */
+void teardown_wait_for_keeper(const char *socket, const json_t *plan);
 
 /* server.c. Stops havend, and carries out the plan. */
 bool teardown_restore_server(const json_t *plan);
