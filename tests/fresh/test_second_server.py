@@ -128,7 +128,7 @@ def test_teardown_leaves_no_trace(debian, application):
     web1, before = site.web1, describe_server(site.web1)
     database = describe_database(site, web1)
     make_pair(site)
-    web1.sh("haven move web web2")
+    web1.sh("haven wait healthy --timeout 2m; haven move web web2")
     site.wait_served()
     assert web1.sh("haven teardown", check=False).returncode == 1
 
@@ -168,6 +168,7 @@ def test_second_server_keeps_the_services_and_the_first_cannot_return(debian):
 def test_removing_the_packages_goes_back(debian):
     site = Notes(debian)
     before, database = describe_server(site.web1), describe_database(site, site.web1)
+    site.witness.sh("apt-get purge -y haven-witness")  # haven join installs it again.
     make_pair(site)
     site.web2.sh("apt-get purge -y haven")
     site.web2.sh("! systemctl is-active notes")

@@ -31,5 +31,7 @@ void join_send_files(int fd, const json_t *roots, const json_t *replicated);
  * replaces or removes are saved in JOIN_BACKUP_DIRECTORY. Elsewhere, an existing file stays, and is added to the set
  * `kept` if it differs. Prints errors. */
 bool join_fetch_files(int fd, const json_t *roots, const json_t *replicated, json_t *kept);
+/* Moves a file or directory to JOIN_BACKUP_DIRECTORY. Prints errors. */
+bool join_back_up_path(const char *path);
 /* Creates the directory of an entry, unless the path exists. Prints errors. */
 bool join_create_directory(const json_t *entry);

@@ -16,6 +16,7 @@
 #include "tools/cli/join/bundle.h"
 #include "tools/cli/join/install.h"
 #include "tools/cli/join/join.h"
+#include "tools/cli/join/packages.h"
 #include "tools/cli/join/prepare.h"
 #include "tools/cli/join/token.h"
 #include "tools/cli/json_result.h"
@@ -248,6 +249,22 @@ static void print_services_not_to_enable(const struct install_context *install)
                 putchar('\n');
 }
 
+/* `haven join` is in a package that both roles share. */
+static bool provide_role(struct install_context *install, const char *unit, const char *package)
+{
+        json_auto_t *packages = json_pack("{s:{}}", package), *unavailable = json_object();
+
+        if (!tool_has_systemd() || TOOL_TEST("systemctl", "cat", unit))
+                return true;
+        if ((install->is_setup || install->is_confirmed) && join_install_packages(packages, unavailable) &&
+            json_object_size(unavailable) == 0)
+                return TOOL_RUN("systemctl", "daemon-reload") ||
+                       set_install_error(install, "systemd does not load %s", unit);
+        return set_install_error(install,
+                                 "the unit %s does not exist; install the package %s, and repeat the command",
+                                 unit, package);
+}
+
 /* --- becoming a witness --- */
 
 /* Returns whether no node uses the witness for this cluster any more, as after `haven teardown`. */
@@ -272,6 +289,8 @@ static bool install_witness_files(struct install_context *install)
         char path[PATH_SIZE], key[PATH_SIZE], name[NAME_SIZE + 8], port[32] = "";
         auto_free char *old = NULL, *text = NULL;
 
+        if (!provide_role(install, "haven-witness", "haven-witness"))
+                return false;
         text_format(name, sizeof(name), "%s.key", b->cluster);
         if (!text_is_valid_name(b->cluster) ||
             resolve_local_path(cli_default_config_path(), "witness.conf", path) < 0 ||
@@ -375,7 +394,7 @@ static bool install_node_files(struct install_context *install)
                 return set_install_error(
                         install,
                         "havend is running, so this machine is already a cluster node; stop havend before joining another cluster");
-        if (!provide_needs(install))
+        if ((install->is_setup && !provide_role(install, "havend", "haven")) || !provide_needs(install))
                 return false;
         if (install->status && !TOOL_RUN("systemctl", "stop", "havend"))
                 return set_install_error(install, "havend cannot be stopped");

@@ -414,6 +414,7 @@ json_t *join_collect_needs(const struct config *planned)
                                 add_docker(&c, r);
         json_object_set_new(needs, "locales", join_list_locales());
         json_object_set_new(needs, "time_zone", json_string(join_describe_time_zone()));
+        add_matching_roots(&c, JOIN_AUTHORITIES_DIRECTORY "/*");
         add_matching_roots(&c, "/etc/tmpfiles.d/*.conf");
         json_object_set_new(needs, "roots", describe_roots(&c));
         add_home_directories(&c);

@@ -22,7 +22,8 @@
 
 #include <jansson.h>
 
-#define JOIN_LOCALES_FILE "/etc/locale.gen"
+#define JOIN_AUTHORITIES_DIRECTORY "/usr/local/share/ca-certificates"
+#define JOIN_LOCALES_FILE          "/etc/locale.gen"
 
 /* Returns the needs of the configuration's groups on this machine, or NULL after printing an error. */
 json_t *join_collect_needs(const struct config *planned);

@@ -12,6 +12,7 @@
 #include "tools/cli/teardown/former.h"
 #include "tools/cli/tools.h"
 
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -91,12 +92,35 @@ static void print_plan(const struct preparation *p)
                        join_describe_system(), p->inviter, json_get_string(p->needs, "system"));
 }
 
-/* The record survives an interruption, after which the units of the new packages would seem to have been here before. */
-static bool remember_enabled_units(json_t *record)
+/* Returns the set of the mirrored directories that do not exist. */
+static json_t *list_absent_mirrors(const struct config *c)
+{
+        json_t *absent = json_object();
+
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                        if (r->kind == RESOURCE_MIRROR && access(r->name, F_OK) == -1 && errno == ENOENT)
+                                set_add(absent, r->name);
+        return absent;
+}
+
+/* The record survives an interruption, after which the work of the new packages would seem to have been here before. */
+static bool remember_state(const struct preparation *p, json_t *record)
 {
         if (json_object_get(record, "enabled_before_join"))
                 return true;
         json_object_set_new(record, "enabled_before_join", join_list_enabled_units());
+        json_object_set_new(record, "absent_before_join", list_absent_mirrors(p->config));
+        return former_save(record);
+}
+
+/* A mirror would take the files that a package has created for data, and quarantine them. */
+static bool clear_new_mirrors(json_t *record)
+{
+        SET_FOREACH (json_object_get(record, "absent_before_join"), path)
+                if (access(path, F_OK) == 0 && !join_back_up_path(path))
+                        return false;
+        json_object_del(record, "absent_before_join");
         return former_save(record);
 }
 
@@ -149,6 +173,11 @@ static bool copy_files(const struct preparation *p)
         SET_FOREACH (kept, path)
                 set_add(p->notes, PATH_FORMAT("%s differs from the file on %s, and was not replaced", path,
                                               p->inviter));
+        SET_FOREACH (NEED(p, "roots"), root)
+                if (path_is_within(root, JOIN_AUTHORITIES_DIRECTORY)) {
+                        (void)TOOL_TEST("update-ca-certificates");
+                        break;
+                }
         (void)TOOL_TEST("systemd-tmpfiles", "--create");
         return TOOL_RUN("systemctl", "daemon-reload");
 }
@@ -182,12 +211,12 @@ static bool provide_needs(const struct preparation *p)
 {
         json_auto_t *record = former_load(), *unavailable = json_object();
 
-        if (!record || !remember_enabled_units(record) ||
-            !join_create_accounts(NEED(p, "accounts"), p->notes))
+        if (!record || !remember_state(p, record) || !join_create_accounts(NEED(p, "accounts"), p->notes))
                 return false;
         bool installed = join_install_packages(p->packages, unavailable);
         if (!disable_units(p, record) || !installed || !report_unavailable_packages(p, unavailable) ||
-            !generate_locales(p) || !copy_files(p) || !firewall_open_ports(p->config))
+            !clear_new_mirrors(record) || !generate_locales(p) || !copy_files(p) ||
+            !firewall_open_ports(p->config))
                 return false;
         start_used_units(p);
         if (json_get_string(p->needs, "time_zone")[0] &&

@@ -113,8 +113,8 @@ bool join_create_directory(const json_t *entry)
                fail_on(path);
 }
 
-/* Moves a file or directory to the backup directory, which can be on another file system. */
-static bool move_to_backup(const char *path)
+/* The backup directory can be on another file system. */
+bool join_back_up_path(const char *path)
 {
         const char *backup = PATH_FORMAT(JOIN_BACKUP_DIRECTORY "%s", path);
 
@@ -197,7 +197,7 @@ static bool install_entry(const struct receiver *r, const json_t *entry)
                 remove_temporary(parent);
                 return true;
         }
-        if (differs && !move_to_backup(path))
+        if (differs && !join_back_up_path(path))
                 return false;
         if (!is_directory)
                 return renameat(parent, TEMPORARY_NAME, parent, basename(path)) == 0 || fail_on(path);
@@ -246,7 +246,7 @@ static bool remove_if_surplus(const json_t *entry, void *user)
         const char *path = json_get_string(entry, "path");
 
         return json_object_get(r->received, path) || json_has_string(entry, "type", "directory") ||
-               move_to_backup(path);
+               join_back_up_path(path);
 }
 
 bool join_fetch_files(int fd, const json_t *roots, const json_t *replicated, json_t *kept)

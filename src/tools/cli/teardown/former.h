@@ -4,6 +4,8 @@
  *   units            {UNIT: {enabled, running, is_trigger}} in start order; a trigger is a socket, timer or path unit
  *                    that would start a resource
  *   is_handing_over  no other node can have run a group yet, so this server has the current data
+ *   *_before_join    what an unfinished `haven join` has found (join/prepare.c)
+ *   has_saved_configuration  `haven teardown` has copied haven.conf
  *   teardown         what remains to be done by `haven teardown` (teardown.h)
  *
  * A node that has joined has the units of the first server. All functions print their errors, and may be repeated. */

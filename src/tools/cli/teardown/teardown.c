@@ -15,10 +15,15 @@
 #include "tools/cli/tools.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
+
+/* A repeated command sends its plan again, so a leaving node can get two. */
+#define LOCK_FILE "/run/haven-teardown.lock"
 
 struct request {
         const char *socket;
@@ -39,10 +44,17 @@ static json_t *plan_units(const struct config *c, const json_t *record)
 
         if (json_get_bool(record, "is_handing_over"))
                 return json_deep_copy(former);
-        json_t *units = c ? former_list_units(c, false) : json_object();
-        SET_FOREACH (units, unit)
-                if (json_object_get(former, unit))
-                        json_object_set(units, unit, json_object_get(former, unit));
+        json_auto_t *present = c ? former_list_units(c, false) : json_object(),
+                    *triggers = former_select_units(former, "is_trigger");
+        json_t *units = json_object();
+        /* systemd forgets that a disabled socket triggers a service. */
+        SET_FOREACH (triggers, trigger) {
+                json_auto_t *properties = tool_show_unit(trigger, "Triggers");
+                if (json_object_get(present, json_get_string(properties, "Triggers")))
+                        json_object_set(units, trigger, json_object_get(former, trigger));
+        }
+        json_object_update(units, present);
+        json_object_update_existing(units, (json_t *)former);
         return units;
 }
 
@@ -265,6 +277,9 @@ static enum cli_status run_request(const struct request *request)
 {
         if (geteuid() != 0)
                 return cli_fail("only root can run this command; try again with sudo");
+        auto_close int lock = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+        if (lock == -1 || flock(lock, LOCK_EX) == -1)
+                return cli_fail("cannot lock %s: %s", LOCK_FILE, strerror(errno));
         json_auto_t *record = former_load();
         const json_t *plan = json_object_get(record, "teardown");
         auto_free struct view *v = teardown_fetch_status(request->socket);
