@@ -4,6 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/json.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
 #include "tools/cli/setup/network.h"
@@ -142,6 +143,26 @@ static bool choose_local_addresses(struct proposal *p, const json_t *local)
         return true;
 }
 
+/* A server often has an address of each IP version. */
+static void note_other_addresses(struct proposal *p)
+{
+        const struct proposed_network *n = &p->network;
+        json_auto_t *devices = network_query(TOOL_ARGV("ip", "-json", "address", "show", "dev", n->device,
+                                                       "scope", "global", "permanent"));
+        json_t *entry;
+        size_t i;
+
+        json_array_foreach(json_object_get(json_array_get(devices, 0), "addr_info"), i, entry)
+        {
+                const char *address = json_get_string(entry, "local");
+                if (address[0] &&
+                    !TEXT_IS_ONE_OF(address, (char *)n->virtual, (char *)n->own, (char *)n->present))
+                        proposal_note(p->doubts,
+                                      "%s stays on %s. If clients use it, it needs an 'address' section too.",
+                                      address, p->self);
+        }
+}
+
 bool proposal_find_addresses(struct proposal *p)
 {
         struct proposed_network *n = &p->network;
@@ -156,6 +177,7 @@ bool proposal_find_addresses(struct proposal *p)
                         n->peer[0] ? n->peer : p->peer);
         if (!choose_local_addresses(p, local))
                 return false;
+        note_other_addresses(p);
         if (p->has_witness || !n->gateway[0]) {
                 p->has_witness = true;
                 return obtain_address(p, OPTION_WITNESS_ADDRESS,

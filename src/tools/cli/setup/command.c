@@ -109,11 +109,10 @@ static bool agree_on_plan(const struct arguments *a)
         return handover_save_plan(text);
 }
 
-/* New answers replace the plan for as long as havend has not used it. */
 static bool obtain_plan(const struct arguments *a)
 {
         if (access(HANDOVER_PLAN, F_OK) == -1 ||
-            ((has_answers(a) || a->given[OPTION_CONFIG]) && !is_havend_running()))
+            ((has_answers(a) || a->given[OPTION_CONFIG]) && handover_may_change_plan()))
                 return agree_on_plan(a);
         printf("continuing the set-up of %s; to abandon it, run 'haven teardown'\n", HANDOVER_PLAN);
         return true;

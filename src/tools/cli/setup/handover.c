@@ -41,11 +41,20 @@ static bool write_file(const char *path, const char *text)
         return error == 0 || !cli_fail("cannot write %s: %s", path, strerror(-error));
 }
 
+bool handover_may_change_plan(void)
+{
+        return access(HANDOVER_PLAN, F_OK) == -1 || access(MARKER("witness-joined"), F_OK) == -1;
+}
+
 bool handover_save_plan(const char *text)
 {
         (void)directory_create(CLI_STATE_DIR, 0700);
-        if (!file_has_content(HANDOVER_PLAN, text, strlen(text)))
+        if (access(HANDOVER_PLAN, F_OK) == -1)
                 directory_remove_tree(HANDOVER_DIRECTORY);
+        if (!file_has_content(HANDOVER_PLAN, text, strlen(text))) {
+                unlink(MARKER("node-joined"));
+                unlink(MARKER("prepared"));
+        }
         return write_file(HANDOVER_PLAN, text);
 }
 

@@ -16,7 +16,9 @@ struct handover {
         int self, peer; /* indices into plan->node */
 };
 
-/* handover.c. Saves the configuration as HANDOVER_PLAN. If that changes the file, all steps are due again. */
+/* handover.c. Returns false once all machines have joined. */
+bool handover_may_change_plan(void);
+/* Saves the configuration as HANDOVER_PLAN. If that changes the file, all steps are due again. */
 bool handover_save_plan(const char *text);
 /* Carries out the remaining steps, and removes HANDOVER_DIRECTORY. */
 bool handover_run(const struct handover *h);

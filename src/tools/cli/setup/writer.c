@@ -116,17 +116,34 @@ static void write_address(const struct proposal *p, FILE *to)
                            or_placeholder(n->virtual, "ADDRESS"), n->prefix);
 }
 
-/* Without `paths`, a volume follows the changes of the compose files. */
-static bool has_volume_of_projects(const struct proposal *p)
+static json_t *list_data_of_projects(const struct proposal *p)
 {
-        json_auto_t *data = json_object();
+        json_t *data = json_object();
 
         SET_FOREACH (p->projects, name)
                 json_object_update(data, json_object_get(json_object_get(p->projects, name), "data"));
+        return data;
+}
+
+/* Without `paths`, a volume follows the changes of the compose files. */
+static bool has_volume_of_projects(const struct proposal *p)
+{
+        json_auto_t *data = list_data_of_projects(p);
+
         SET_FOREACH (p->volume, path)
                 if (!json_object_get(data, path))
                         return false;
         return json_object_size(data) > 0 && json_object_size(data) == json_object_size(p->volume);
+}
+
+/* With `owners = name`, the accounts of the second server can keep their IDs. A container knows only numbers. */
+static void write_mirrors(const struct proposal *p, FILE *to)
+{
+        json_auto_t *of_projects = list_data_of_projects(p);
+
+        SET_FOREACH (p->mirrors, path)
+                write_line(to, json_get_string(p->mirrors, path), "    mirror %s { %s}", QUOTED(path),
+                           json_object_get(of_projects, path) ? "" : "owners = name ");
 }
 
 static void write_project(const struct proposal *p, const char *name, FILE *to)
@@ -153,8 +170,7 @@ static void write_resources(const struct proposal *p, FILE *to)
                 fputs("    } }\n", to);
         }
         write_address(p, to);
-        SET_FOREACH (p->mirrors, path)
-                write_line(to, json_get_string(p->mirrors, path), "    mirror %s { }", QUOTED(path));
+        write_mirrors(p, to);
         SET_FOREACH (p->projects, name)
                 write_project(p, name, to);
         SET_FOREACH (p->services, unit)
