@@ -65,6 +65,7 @@ def test_three_commands_make_a_pair(debian, application, kind):
     done = begin(site, pairing.COMMAND + " --mail ops@example.org --mail-server 192.168.0.25").finish()
     outage = site.outage(start)
     print("the set-up: an outage of %.1f s; the application's own restart takes %.1f s" % (outage, own_restart))
+    print(site.web1.sh("haven events -n 100", check=False).stdout)
     assert done.returncode == 0
     assert ("volume web" in done.stdout) == bool(kind)
     assert not re.search(r"service (ssh|cron|dbus|systemd)", done.stdout)

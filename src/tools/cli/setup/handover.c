@@ -194,7 +194,8 @@ bool handover_run(const struct handover *h)
         if (!start_havend(h) || child_wait(child_fork(switch_in_own_session, h)) != 0 ||
             !run_once(h, "copied", copy_data) || !run_haven("apply", HANDOVER_PLAN))
                 return false;
-        /* Without the plan, the markers have no meaning. */
+        handover_wait_for_copies(h); /* The alerts have readiness checks too. */
+                                     /* Without the plan, the markers have no meaning. */
         unlink(HANDOVER_PLAN);
         directory_remove_tree(HANDOVER_DIRECTORY);
         return true;
