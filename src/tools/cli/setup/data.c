@@ -1,6 +1,7 @@
 /* Collects the application's files, and chooses how each reaches the second server. docs/data.md has the rules. */
 #include "tools/cli/setup/proposal.h"
 
+#include "base/file.h"
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/path.h"
@@ -69,12 +70,33 @@ static bool awaits_data(const char *path, const json_t *directory)
         return json_has_string(directory, "evidence", "unit") || st.st_mode & S_IWOTH;
 }
 
+/* A server that keeps its data in memory has a single file, which it opens only to save everything. SQLite looks alike. */
+static bool holds_snapshot(const char *path, const json_t *directory)
+{
+        char head[16];
+        glob_t found;
+
+        if (json_get_bool(directory, "is_open") ||
+            glob(PATH_FORMAT("%s/*", path), GLOB_MARK, NULL, &found) != 0)
+                return false;
+        bool is_snapshot = found.gl_pathc == 1 &&
+                           file_read_head(found.gl_pathv[0], head, sizeof(head)) >= 0 &&
+                           !text_starts_with(head, "SQLite");
+        globfree(&found);
+        return is_snapshot;
+}
+
 static void add_state(struct proposal *p, const char *unit)
 {
         const json_t *directories = json_object_get(proposal_get_inventory(p, unit), "directories");
 
         SET_FOREACH (directories, path) {
                 const json_t *directory = json_object_get(directories, path);
+                if (json_has_string(directory, "content", "state") && holds_snapshot(path, directory))
+                        proposal_note(
+                                p->losses,
+                                "Probably all that %s has not yet saved to its only file in %s. Let it save each change at once.",
+                                proposal_short_name(unit), path);
                 if (json_get_bool(directory, "is_file"))
                         proposal_note(
                                 p->losses,
