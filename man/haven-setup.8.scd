@@ -91,7 +91,7 @@ name an account or a path of the application, or come from its packages. haven d
 |  PostgreSQL, MariaDB, MySQL
 :  A database section. A second database, or one beside a volume, gets its own group.
 |  Directories that a service or container writes
-:  A volume. A mirror without a witness, DRBD or enough space, and for a mount point.
+:  A volume. A mirror without a witness, DRBD or enough space, and for a mount point or a home with SSH keys.
 |  Code and documents that no package has
 :  A mirror, or *same* for a file. Code that contains data is replicated with the data.
 |  Configuration and local units

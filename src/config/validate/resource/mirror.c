@@ -1,4 +1,5 @@
 /* Validates the directory, nodes and receivers of each mirror. Called by config_validate(). */
+#include "config/validate/resource/mirror.h"
 
 #include "base/parse.h"
 #include "base/path.h"
@@ -9,8 +10,7 @@
 
 #define TRANSFER_RATE_MIN 10240
 
-/* Returns true for a directory that the operating system itself depends on. */
-static bool is_system_directory(const char *path)
+bool config_is_system_directory(const char *path)
 {
         static const char *const whole[] = {"/",    "/bin",     "/boot",    "/dev",     "/etc",    "/home",
                                             "/lib", "/lib64",   "/mnt",     "/opt",     "/proc",   "/root",
@@ -96,7 +96,7 @@ static void validate_mirror(struct config_tree *t, const struct config *c, const
 {
         bool travels = g->node_count > 1 || (r->mirror.receivers && r->mirror.receivers[0]);
 
-        if (is_system_directory(r->name))
+        if (config_is_system_directory(r->name))
                 config_error(t, r->place,
                              "mirror %s: a system directory cannot be mirrored; use an application "
                              "directory, as in mirror /srv/www { }",

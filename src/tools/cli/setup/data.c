@@ -1,6 +1,8 @@
 /* Collects the application's files, and chooses how each reaches the second server. docs/data.md has the rules. */
 #include "tools/cli/setup/proposal.h"
 
+#include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/parse.h"
@@ -8,6 +10,7 @@
 #include "base/system/packages.h"
 #include "base/text.h"
 #include "config/same.h"
+#include "config/validate/resource/mirror.h"
 #include "monitor/inspect/file_tree.h"
 #include "resource/types/volume/settings.h"
 #include "tools/cli/check/obstacles.h"
@@ -17,6 +20,7 @@
 #include <ftw.h>
 #include <glob.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #define GIB ((uint64_t)1 << 30)
 /* Many programs have files in these directories. */
@@ -86,6 +90,23 @@ static bool holds_snapshot(const char *path, const json_t *directory)
         return is_snapshot;
 }
 
+/* A directory such as /home cannot be replicated as a whole. */
+static void add_data_directory(struct proposal *p, const char *path, const char *reason)
+{
+        if (!config_is_system_directory(path)) {
+                add_outermost(p->state, path, reason);
+                return;
+        }
+        auto_closedir DIR *d = opendir(path);
+        for (const struct dirent *e; (e = directory_next(d));)
+                if (e->d_type == DT_DIR && e->d_name[0] != '.' && strcmp(e->d_name, "lost+found") != 0)
+                        add_outermost(p->state, PATH_FORMAT("%s/%s", path, e->d_name), reason);
+        proposal_note(
+                p->doubts,
+                "Each new directory in %s must be added to the configuration. 'haven health' reports it.",
+                path);
+}
+
 static void add_state(struct proposal *p, const char *unit)
 {
         const json_t *directories = json_object_get(proposal_get_inventory(p, unit), "directories");
@@ -103,8 +124,8 @@ static void add_state(struct proposal *p, const char *unit)
                                 "All of %s, because only directories can be replicated. Let %s keep that file in its own directory.",
                                 path, proposal_short_name(unit));
                 else if (json_has_string(directory, "content", "state"))
-                        add_outermost(p->state, path,
-                                      PATH_FORMAT("%s keeps data there", proposal_short_name(unit)));
+                        add_data_directory(p, path,
+                                           PATH_FORMAT("%s keeps data there", proposal_short_name(unit)));
                 else if (awaits_data(path, directory))
                         add_outermost(p->state, path,
                                       PATH_FORMAT("%s can store data there", proposal_short_name(unit)));
@@ -188,6 +209,8 @@ static const char *find_volume_obstacle(const struct proposal *p, const char *pa
                 return "needs --witness";
         if (!cli_kernel_supports_volumes())
                 return "needs DRBD, which this machine cannot use";
+        if (access(PATH_FORMAT("%s/.ssh/authorized_keys", path), F_OK) == 0)
+                return "would hide a user's SSH keys on the standby";
         if (!cli_can_move_into_volume(path) || json_object_size(p->volume) == VOLUME_PATHS_MAX)
                 return "holds no mount point, and at most 32 directories";
         return NULL;
