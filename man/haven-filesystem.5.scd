@@ -45,7 +45,8 @@ _/etc/fstab_, or give it the *noauto* option there.
 	the kernel has not shut the file system down after an error, and that its disk responds. Range: 1s to 24h. Default: 10s.
 
 *monitor-timeout* = _TIME_
-	Timeout for one health check. Two consecutive checks that time out or give no clear result are a failure. Range: 1s to 1h. Default: 20s.
+	Timeout for one health check. Two consecutive checks that time out or give no clear result are a failure, unless the disk has
+	completed writes in between. Range: 1s to 1h. Default: 20s.
 
 *start-timeout* = _TIME_
 	Time allowed for mounting, not counting a file system check. Range: 1s to 1h. Default: 5m.

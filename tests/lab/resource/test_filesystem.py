@@ -2,9 +2,11 @@
 import shared_disks
 from lab import wait_for
 from lab.events import told
+from lab.nodes import sh
 from lab.status import resource
+from lab.tools import built
 
-disk = shared_disks.disk
+attach, disk, shared = shared_disks.attach, shared_disks.disk, shared_disks.shared
 
 GROUP = """group files {
     nodes = {alpha, beta}
@@ -63,3 +65,14 @@ def test_what_is_in_memory_is_written_before_another_node_mounts_it(servers, swi
     c.haven("move", "files", "beta")
     c.wait_group("files", "beta", timeout=180)
     assert c["beta"].sh("sha256sum </var/data/large").stdout == was
+
+
+def test_a_health_check_that_waits_behind_writes_is_no_failure(shared):
+    c = shared("filesystem /mnt/data { device = /run/disk  monitor-interval = 1s  monitor-timeout = 2s }", ["disk"])
+    writer = c.machine("alpha").start("writer", "sh", "-c", "while sleep 0.2; do date >/mnt/data/file; sync -f /mnt/data; done")
+    sh(c, "alpha", """cp {0} /mnt/real; echo '#!/bin/sh\n[ $1 != monitor ] || exec sleep 60; exec /mnt/real $1' >/mnt/slow
+        chmod +x /mnt/slow; mount --bind /mnt/slow {0}""".format(built("haven-mount")))
+    wait_for(lambda: c["alpha"].log().count("no clear result") >= 3 or "failed its health check" in c["alpha"].log(), 60, c["alpha"].log)
+    assert "failed its health check" not in c["alpha"].log()
+    writer.kill()
+    wait_for(lambda: "failed its health check" in c["alpha"].log(), 60, "an idle disk that does not answer has failed")

@@ -166,6 +166,8 @@ static void on_health_check_done(struct program_resource *p, const struct action
         enum program_status answer = p->ops->evaluate_status(p, result);
         char text[PROGRAM_TEXT_SIZE];
 
+        if (result->timed_out && p->ops->is_busy && p->ops->is_busy(p))
+                p->inconclusive_count = 0;
         p->inconclusive_count = answer == PROGRAM_STATUS_UNKNOWN ? p->inconclusive_count + 1 : 0;
         if (answer == PROGRAM_NOT_RUNNING || answer == PROGRAM_FAILED ||
             p->inconclusive_count >= (p->is_unresponsive ? 1 : INCONCLUSIVE_CHECKS_MAX)) {

@@ -49,6 +49,9 @@ struct program_ops {
         span (*interval)(const struct program_resource *p); /* The health check interval; 0 for no checks. */
         enum program_status (*evaluate_status)(const struct program_resource *p,
                                                const struct action_result *result);
+        /* Optional. Returns whether the resource has done work since the last call. A health check that times out is then
+         * only slow. */
+        bool (*is_busy)(struct program_resource *p);
         /* Returns true if the wait status of a failed action means that a retry would not help. */
         bool (*is_permanent_failure)(const struct program_resource *p, int status);
         /* Describes the result for operators. Returns `text`. */

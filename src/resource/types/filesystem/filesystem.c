@@ -138,7 +138,6 @@ bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written)
         if (sscanf(text, "%*u %*u %*u %*u %*u %*u %" SCNu64, &sectors) != 1 || sectors == *written)
                 return false;
         *written = sectors;
-        text_copy(p->r.text, sizeof(p->r.text), "writing cached data to the disk");
         return true;
 }
 

@@ -21,8 +21,7 @@ bool filesystem_is_fsck_running(struct program_resource *p);
 /* If the start has found that an operator must repair the file system, reports that and returns true. */
 bool filesystem_report_needed_repair(struct program_resource *p, const struct action_result *result);
 /* Returns true if the file system's disk has been written to since the last call. `written` holds the disk's
- * count of written sectors between calls. The caller uses this to extend the stop timeout for as long as an
- * unmount is still flushing cached data. */
+ * count of written sectors between calls. */
 bool filesystem_has_new_writes(struct program_resource *p, uint64_t *written);
 
 /* Detects when the device of a `filesystem` resource is mounted on a node that does not run its group. */

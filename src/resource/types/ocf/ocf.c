@@ -184,6 +184,12 @@ static enum program_status status_from_monitor_result(const struct program_resou
         }
 }
 
+/* The health check of a file system reads the disk, and so waits behind heavy writing. */
+static bool is_disk_busy(struct program_resource *p)
+{
+        return is_filesystem(p) && filesystem_has_new_writes(p, &as_ocf_resource(&p->r)->sectors_written);
+}
+
 static bool is_permanent_failure(const struct program_resource *p, int status)
 {
         return agent_exit_is_permanent_error(status);
@@ -663,8 +669,8 @@ static bool ocf_resource_on_timeout(struct resource *r)
                 cancel_executable_check(as_ocf_resource(r));
                 return program_on_timeout(r);
         }
-        if (r->state == RESOURCE_STOPPING && is_filesystem(p) && !p->killed &&
-            filesystem_has_new_writes(p, &as_ocf_resource(r)->sectors_written)) {
+        if (r->state == RESOURCE_STOPPING && !p->killed && is_disk_busy(p)) {
+                text_copy(r->text, sizeof(r->text), "writing cached data to the disk");
                 resource_set_timeout(r, UNMOUNT_STALL_TIMEOUT);
                 return true;
         }
@@ -740,6 +746,7 @@ static const struct program_ops ocf_program_ops = {
         .timeout = action_timeout,
         .interval = monitor_interval,
         .evaluate_status = status_from_monitor_result,
+        .is_busy = is_disk_busy,
         .is_permanent_failure = is_permanent_failure,
         .describe_result = describe_result,
         .on_action_done = on_action_done,
