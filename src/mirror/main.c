@@ -206,14 +206,17 @@ static bool count_quarantined_file(void *user, const struct trash_entry *e)
 }
 
 /* The problem is derived from the disk, so it survives restarts and ends however the files are removed. */
-static void report_quarantined_files(void)
+static void report_quarantined_files(const struct mirror_status *s)
 {
         static int64_t next_check_ms;
+        static uint64_t counted;
         const struct mirror_tree *tree = &mirror_main.mirror.tree;
         size_t count = 0;
 
-        if (tree->root == -1 || mirror_now_ms() < next_check_ms)
+        /* The status that shows a replica as complete must also show the files that it has just quarantined. */
+        if (tree->root == -1 || (mirror_now_ms() < next_check_ms && s->quarantined_count == counted))
                 return;
+        counted = s->quarantined_count;
         next_check_ms = mirror_now_ms() + QUARANTINE_CHECK_INTERVAL_MS;
         int error = trash_walk_quarantine(tree, "", count_quarantined_file, &count);
         if (count > 0)
@@ -294,7 +297,7 @@ static void mirror_send_status(void)
         report_replicas(&s);
         report_database(&is, &s);
         report_omitted_paths(&s);
-        report_quarantined_files();
+        report_quarantined_files(&s);
         mirror_problems_report(&s);
         lag_server_update(&s, is.last_message_ms, mirror_main.desired.owner[0] || m->node_count > 0);
         size_t n = mirror_status_encode(&s, text, sizeof(text));

@@ -31,6 +31,16 @@ def accept_loss_on_beta(cluster, **more):
     return s, files, description
 
 
+def test_health_is_not_ok_between_a_quarantine_and_its_problem(cluster):
+    s, _, _ = accept_loss_on_beta(cluster)
+    waiter = s.c.machine("beta").start("wait", *s.haven_command("beta", "wait", "healthy"))
+    s.c.power_on("alpha")
+    health.wait_problem(s.c, PROBLEM, node="alpha")
+    assert waiter.alive(), waiter.output()
+    s.mirror("beta", "discard", WWW)
+    wait_for(lambda: not waiter.alive(), 30, lambda: s.haven("beta", "health", check=False).stdout)
+
+
 def test_files_given_up_by_accept_loss_are_a_problem_until_they_are_restored(cluster):
     s, files, description = accept_loss_on_beta(cluster)
     s.c.power_on("alpha")
