@@ -312,7 +312,8 @@ in *ReadWritePaths=* or *BindPaths=*, haven restores its access with *systemctl 
 override *NoExecPaths=*.
 
 Any other such program raises *mirror-program-read-only*. Restart it, and preferably make it a resource of the group. If it must run on all
-nodes, list the parent directory in *ReadWritePaths=*, or bind-mount the parent with _rslave_.
+nodes, list the parent directory in *ReadWritePaths=*, or bind-mount the parent with _rslave_. Without systemd, a *process* with
+*warm = yes* needs *mount --make-rshared /*.
 
 ## Upgrading packages
 

@@ -365,12 +365,15 @@ static void check_process_for_stale_mount(struct process_search *s, int pid)
         char name[32];
 
         s->cause[0] = '\0';
+        (void)proc_read_name(pid, name, sizeof(name));
+        /* The program below haven-guard has the same mounts, and a name that the user knows. */
+        if (strcmp(name, "haven-guard") == 0)
+                return;
         bool is_new = is_new_namespace(s, pid);
         bool stranded = keeps_scratch_layer(s, pid, is_new) ||
                         (is_new && is_read_only_after_repair(s, pid)) || has_detached_cwd(s, pid);
         if (!stranded || search_state.cause[0])
                 return;
-        (void)proc_read_name(pid, name, sizeof(name));
         text_format(search_state.cause, sizeof(search_state.cause),
                     "%s (PID %d), which started while this node was a replica, %s", name, pid, s->cause);
 }

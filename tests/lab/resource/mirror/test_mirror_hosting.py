@@ -128,3 +128,18 @@ def test_services_get_their_write_access_back_and_other_programs_are_named(serve
         beta.sh("systemctl restart " + unit)
     wait_cleared(c, READ_ONLY)
     assert writes("nested", SITE) and writes("container", "/var/app")
+
+
+@pytest.mark.parametrize("propagation", ["rshared", "rprivate"])
+def test_a_warm_process_can_write_after_a_switchover_or_is_named(cluster, propagation):
+    """The process starts while its node is a replica, in a mount namespace of haven-guard. Only systemd makes all mounts shared."""
+    writer = "while sleep 0.1; do uname -n >%s/next && mv %s/next %s/writer; done" % (WWW, WWW, WWW)
+    s = Site(cluster, prepare="mkdir %s; mount --make-%s /" % (WWW, propagation),
+             resources="process writer { command = \"/bin/sh -c '%s'\"  warm = yes }\n    address 10.77.0.111/24 { }" % writer)
+    s.wait_replicated("alpha", time.monotonic())
+    move(s, "beta")
+    if propagation == "rprivate":
+        assert "haven-guard" not in wait_problem(s.c, READ_ONLY, node="beta")["cause"]
+        return
+    wait_for(lambda: s.sh("beta", "cat writer") == "beta\n", 30, lambda: s.haven("beta", "health", check=False).stdout)
+    assert not problems(s.c["beta"].status(), READ_ONLY)
