@@ -118,8 +118,8 @@ then a redirect, a refusal such as status 401, and finally a connection. The ser
 . haven disables the units, and copies the data to _NODE_ while this node serves. A volume restarts the services once.
 . The alerts take effect. The command prints the cluster's health, and offers a drill.
 
-Steps 4 and 5 are completed even if the command is killed. After any other interruption, repeat the command to continue. Until step 3,
-options or units in the repeated command lead to a new proposal. On a finished pair, the command changes nothing.
+Steps 3 to 5 are completed even if the command is killed. After any other interruption, repeat the command to continue. Until all machines
+have joined, options or units in the repeated command lead to a new proposal. On a finished pair, the command changes nothing.
 
 # EXIT STATUS
 

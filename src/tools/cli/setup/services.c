@@ -15,9 +15,9 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define PROPERTIES                                                                                                           \
-        "--property=Id,LoadState,ActiveState,SubState,Type,Transient,DefaultDependencies,FragmentPath,ControlGroup,MainPID," \
-        "Before,After,Requires,Wants,BindsTo,ConsistsOf,PartOf,Triggers,TriggeredBy,Listen,ExecStart"
+static const char properties[] =
+        "--property=Id,LoadState,ActiveState,SubState,Type,Transient,DefaultDependencies,FragmentPath,ControlGroup,"
+        "MainPID,Before,After,Requires,Wants,BindsTo,ConsistsOf,PartOf,Triggers,TriggeredBy,Listen,ExecStart";
 
 /* Logins, time, logs, hardware, networks, updates, monitoring and container engines. Most other parts of the system are
  * recognized by their place in the boot. */
@@ -62,7 +62,7 @@ bool proposal_is_machine_unit(const json_t *unit)
 /* Adds the units that match the names or patterns. Returns the last one, or NULL. */
 static json_t *read_units(struct proposal *p, const json_t *names)
 {
-        auto_free char *text = tool_read(TOOL_ARGV("systemctl", "show", "--all", PROPERTIES, "--"), names);
+        auto_free char *text = tool_read(TOOL_ARGV("systemctl", "show", "--all", properties, "--"), names);
         json_t *unit = json_object(), *last = NULL;
 
         for (char *rest = text, *value; (value = strsep(&rest, "\n"));) {
