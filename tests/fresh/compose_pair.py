@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import json
 import os
+import re
 import sys
 
 import compose_project as project
@@ -133,13 +134,15 @@ class Pair:
 
     @contextlib.contextmanager
     def undisturbed(self, machine):
-        """What happens inside causes no failover, no restart of the project, and no mail."""
+        """What happens inside causes no failover, no restart of the project, and no mail. The end of an earlier incident can be
+        announced late."""
         mails, known = len(self.post.mails()), len(self.events(machine))
         yield
         self.wait_served(machine)
         self.wait_healthy()
         assert self.active() is machine and [event for event in self.events(machine)[known:] if event["kind"] in DISTURBANCES] == []
-        assert self.post.mails()[mails:] == []
+        subjects = [subject for subject, *_ in self.post.mails()[mails:]]
+        assert [subject for subject in subjects if not re.search("resolved|recovered|online again", subject)] == []
 
     @contextlib.contextmanager
     def guarded(self):

@@ -94,18 +94,20 @@ def partition(pair):
 
 
 def hung_engine(pair):
-    active = pair.active()
-    before = pair.containers(active)
-    signal_unit(active, "docker", "STOP")
-    pair.wait_problem("compose-unusable")
-    signal_unit(active, "docker", "CONT")
-    pair.wait_healthy()
-    assert pair.containers(active) == before
-    signal_unit(active, "docker", "STOP")
-    fail_over(pair, lambda machine: isolate(machine, "add"))
-    isolate(active, "del")
-    signal_unit(active, "docker", "CONT")
-    wait_back(pair, active)
+    """The engine is also the containers' name server, so the shop fails. Its containers must be stopped without the engine."""
+    old = fail_over(pair, lambda machine: signal_unit(machine, "docker", "STOP"))
+    assert pair.wait_problem("compose-unusable")["node"] == old.name
+    signal_unit(old, "docker", "CONT")
+    old.sh("haven clear shop")
+    wait_back(pair, old)
+
+
+def hung_engine_in_a_partition(pair):
+    signal_unit(pair.active(), "docker", "STOP")
+    old = fail_over(pair, lambda machine: isolate(machine, "add"))
+    isolate(old, "del")
+    signal_unit(old, "docker", "CONT")
+    wait_back(pair, old)
 
 
 def hung_haven(pair):
@@ -136,7 +138,7 @@ def up_on_standby(pair):
     pair.wait_healthy()
 
 
-FAULTS = [power_cut, reboots, partition, hung_engine, hung_haven, live_restore, up_on_standby]
+FAULTS = [power_cut, reboots, partition, hung_engine, hung_engine_in_a_partition, hung_haven, live_restore, up_on_standby]
 
 
 def test_project_never_runs_twice(debian):

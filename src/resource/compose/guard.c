@@ -52,7 +52,7 @@ static void watch_parents(struct guard *g)
 
         for (size_t i = 0; i < PARENTS_MAX; i++) {
                 cgroup_tree_directory(container_parent_cgroups[i], directory, sizeof(directory));
-                g->watch[i] = inotify_add_watch(g->inotify, directory, IN_CREATE | IN_ONLYDIR);
+                g->watch[i] = inotify_add_watch(g->inotify, directory, IN_CREATE | IN_DELETE | IN_ONLYDIR);
         }
 }
 
@@ -65,7 +65,8 @@ static void intercept(struct guard *g, const struct inotify_event *event)
         cgroup_tree_directory(container_parent_cgroups[event->wd == g->watch[1]], directory,
                               sizeof(directory));
         json_auto_t *container =
-                event->len > 0 ? container_identify(find_docker_directory(g), directory, event->name) : NULL;
+                event->mask & IN_CREATE ? container_identify(find_docker_directory(g), directory, event->name)
+                                        : NULL;
         if (!json_has_string(container, "project", g->name))
                 return;
         g->alert_until = instant_add(instant_now(), NEW_CGROUP_TIME);

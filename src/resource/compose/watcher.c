@@ -164,9 +164,9 @@ static void assess(struct watcher *w, struct schedule *s)
                 json_object_update_new(s->assessment, assess_containers(w));
 }
 
-static void send_report(struct watcher *w, const struct schedule *s)
+static void send_report(struct watcher *w, const struct schedule *s, enum compose_phase phase)
 {
-        json_t *report = json_pack("{s:I, s:i, s:o, s:b, s:o}", "run", w->run, "phase", (int)w->phase, "text",
+        json_t *report = json_pack("{s:I, s:i, s:o, s:b, s:o}", "run", w->run, "phase", (int)phase, "text",
                                    json_string_sanitized(w->text), "is_stable", repair_is_stable(w), "event",
                                    json_string_sanitized(w->event));
 
@@ -177,10 +177,17 @@ static void send_report(struct watcher *w, const struct schedule *s)
 
 static void take_step(struct watcher *w, struct schedule *s)
 {
+        instant quiet_at = w->quiet_at;
+
         if (helper_receive_command(&w->command))
                 s->refresh_at = s->assess_at = INSTANT_LONG_AGO;
         if (json_get_integer(w->command, "run") != w->run)
                 repair_reset(w);
+        read_events(w, s);
+        /* The next calls can block while the engine restarts, and the group's checks must be excused before that. */
+        if (w->phase == COMPOSE_READY && !w->engine_error[0] &&
+            (s->events == -1 || w->quiet_at.us != quiet_at.us))
+                send_report(w, s, COMPOSE_WAITING);
         follow_files(w, s);
         read_events(w, s);
         if (repair_collect_up(w))
@@ -196,7 +203,7 @@ static void take_step(struct watcher *w, struct schedule *s)
         /* The events may be newer than the descriptions of the containers. */
         if (is_assessment_due && s->refresh_at.us == INSTANT_LONG_AGO.us)
                 s->assess_at = INSTANT_LONG_AGO;
-        send_report(w, s);
+        send_report(w, s, w->phase);
 }
 
 void watcher_main(const char *name, const char *cache, char *const *files)

@@ -62,6 +62,11 @@ static void on_guard_report(struct compose_resource *c, const json_t *before, co
 {
         const char *killed = json_get_string(report, "killed");
 
+        /* The watcher can be too busy to report this before a check fails. */
+        if (c->r.state == RESOURCE_STARTED && c->unready_since.us == INSTANT_NEVER.us &&
+            json_object_size(json_object_get(report, "running")) <
+                    json_object_size(json_object_get(before, "running")))
+                c->r.external_restart_end = instant_now();
         if (!killed[0] || json_has_string(before, "killed", killed))
                 return;
         if (c->r.state == RESOURCE_STOPPING && c->mode == GUARD_STOP) {
@@ -256,7 +261,7 @@ static void track_readiness(struct compose_resource *c, enum compose_phase phase
         if (phase == COMPOSE_WAITING &&
             instant_before(now, instant_add(c->unready_since, r->config.start_timeout)))
                 r->external_restart_end = INSTANT_NEVER;
-        else if (r->external_restart_end.us == INSTANT_NEVER.us)
+        else if (r->external_restart_end.us == INSTANT_NEVER.us || phase != COMPOSE_READY)
                 r->external_restart_end = phase == COMPOSE_READY ? now : INSTANT_LONG_AGO;
 }
 
