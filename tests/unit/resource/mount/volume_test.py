@@ -280,6 +280,20 @@ def test_the_other_node_does_not_serve_an_incomplete_copy(node):
     assert "elsewhere" not in node.act("mount", node="beta")
 
 
+def test_a_path_of_a_project_stays_although_this_node_does_not_list_it(node):
+    node.prepare(node.path)
+    assert "still only on alpha" in node.act("mount", node="beta", keeps_paths=1)
+    (node.path / "file").write_text("data")
+    node.configure(node.path)
+    node.power_cut()
+    for listed in ([], [node.path / "part"]):
+        output = node.act("mount", *listed, keeps_paths=1)
+        assert "haven-outgoing:0" in output and "haven-incoming:0" in output
+        node.act("switch", *listed, keeps_paths=1)
+        assert node.path.is_mount() and (node.path / "file").read_text() == "data"
+    assert "haven-outgoing:1" in node.act("mount")
+
+
 def test_a_path_is_replaced_by_a_part_of_it(node):
     inner = node.path / "inner"
     inner.mkdir()
