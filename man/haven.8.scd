@@ -249,6 +249,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 
 *copy* [*--dry-run*] [*-y*|*--yes*] [*--force*] [*--if-missing*] [_PATH_...]
 	Makes the paths of the setting *same* on the other nodes equal to this node's. See *EQUAL FILES* in *haven-groups*(5).
+	Also sends the files of compose projects and, without _PATH_, their images; see *haven-compose*(5).
 
 *rotate-key*
 	Replaces the cluster key on all nodes. See *haven-apply*(8).
