@@ -1,6 +1,8 @@
 """`haven check` interprets compose files with the machine's Compose, which is version 1 on Debian 12 and version 2 on Debian 13."""
 import collections
+import json
 import re
+import shlex
 
 import compose_project
 from compose_pair import CLUSTER, CONFIG
@@ -118,3 +120,48 @@ def test_check_understands_compose_files(debian):
     for name, case in CASES.items():
         check_case(machine, name, case)
     check_mistakes(machine)
+
+
+# Sends one command to a helper, and prints its first report that matches a pattern.
+DRIVER = r"""use Socket; use POSIX; $^F = 99; my ($command, $pattern, @words) = @ARGV; alarm 280;
+socketpair(my $helper, my $own, AF_UNIX, SOCK_SEQPACKET, 0) or die; fileno($helper) == 3 or die;
+if (!fork) { close $own; exec "/usr/libexec/haven/haven-compose", @words; die }
+close $helper; send($own, $command, 0);
+while (sysread($own, my $report, 65536)) { if ($report =~ /$pattern/) { print $report; exit } } die"""
+SMALL = "services: {cache: {image: localhost:5000/redis, command: redis-server, restart: always, volumes: ['./data:/data']}}\n"
+
+
+def check_messages(machine):
+    def ask(command, pattern, *words):
+        return json.loads(machine.sh(shlex.join(["perl", "-e", DRIVER, command, pattern, *words])).stdout)
+
+    def watch(services, is_current):
+        command = ('{"run":7,"is_passive":false,"is_managed":true,"is_current":%s,"keeps_containers":%s,"services":"%s","recheck":0}'
+                   % (is_current, is_current, services))
+        return ask(command, '"phase":(0.*"services"|[45])', "watch", "shop", "/run/cache", "/srv/shop/compose.yaml")
+
+    def stop():
+        report = ask('{"serial":5,"mode":3}', '"running":{}', "guard", "shop", "/run/cache")
+        assert report == {"serial": 5, "running": {}, "is_uncertain": False, "killed": ""}
+
+    def image(member, name):
+        return machine.sh("docker inspect -f '{{.%s}}' %s" % (member, name)).stdout.removeprefix("sha256:")[:12]
+
+    compose_project.prepare(machine)
+    compose_project.import_image(machine, "redis")
+    compose_project.write_project(machine, SMALL)
+    first, report = image("Id", "localhost:5000/redis"), watch("", "true")
+    assert (report["run"], report["phase"], report["services"][10:]) == (7, 0, first), report
+    assert report["paths"]["data"] == {"/srv/shop/data": True}
+    assert machine.sh("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' $(docker ps -q)").stdout == "no\n"
+    stop()
+    refusal = watch(report["services"][:10] + "0" * 12, "false")
+    assert refusal["phase"] == 5 and "lacks the image" in refusal["text"], refusal
+    compose_project.import_image(machine, "redis")
+    assert watch(report["services"], "false")["services"] == report["services"]
+    assert image("Image", "$(docker ps -q)") == first, "the start has used the recorded image, not the newer one"
+    stop()
+
+
+def test_helpers_keep_their_messages(debian):
+    check_messages(debian.add("web1", 1, compose_project.PACKAGES))
