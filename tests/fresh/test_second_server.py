@@ -4,7 +4,7 @@ import re
 import pytest
 
 import pairing
-from installations import PATIENCE, Notes, Redis, WordPress
+from installations import AVAILABLE, PATIENCE, Notes, Redis, WordPress
 from lab import now, wait_for
 from virtual import UserModeMachine
 
@@ -25,8 +25,8 @@ PATH=/usr/sbin:/usr/bin exec ${0##*/} "$@"
 """
 
 
-def begin(site):
-    return pairing.Session(site.web1, {"web2": site.web2, "witness": site.witness})
+def begin(site, command=pairing.COMMAND):
+    return pairing.Session(site.web1, {"web2": site.web2, "witness": site.witness}, command)
 
 
 def make_pair(site):
@@ -69,9 +69,10 @@ def describe_database(site, machine):
     if isinstance(site, WordPress):
         return machine.sh("mariadb -Ne 'select user, host from mysql.user order by 1, 2; show databases; show tables from mysql; "
                           "select @@read_only, @@log_bin'; find /var/lib/mysql /etc/mysql -name '*haven*'").stdout
-    return machine.sh("cd /; runuser -u postgres -- psql -At -c 'select rolname from pg_roles order by 1' "
-                      "-c 'select slot_name from pg_replication_slots' -c 'select pg_is_in_recovery()' -c 'show synchronous_standby_names'\n"
-                      "find /var/lib/postgresql /etc/postgresql -name '*haven*'; cat /var/lib/postgresql/*/main/postgresql.auto.conf").stdout
+    return machine.sh("cd /; runuser -u postgres -- psql -At; find /var/lib/postgresql /etc/postgresql -name '*haven*'\n"
+                      "cat /var/lib/postgresql/*/main/postgresql.auto.conf",
+                      input="select rolname from pg_roles order by 1; select slot_name from pg_replication_slots;\n"
+                      "select pg_is_in_recovery(); show synchronous_standby_names;").stdout
 
 
 def test_join_lists_asks_and_survives_kills(debian):
@@ -82,15 +83,16 @@ def test_join_lists_asks_and_survives_kills(debian):
     web1.sh("for name in prepare announce; do echo '#!/bin/sh' | install /dev/stdin /usr/local/bin/$name; done; systemctl daemon-reload")
     web2.sh("printf '#!/bin/sh\\n# own\\n' | install /dev/stdin /usr/local/bin/announce")
     web2.sh("useradd --system --uid %s squatter" % web1.sh("id -u notes").stdout.strip())
+    web1.sh("haven setup web2 --print %s | sed 's/owners = name//' >/root/plan.conf" % pairing.ANSWERS)
     web2.sh("install -o squatter -m 4755 /dev/null /opt/own; systemd-run --unit=squat --uid=squatter sleep infinity")
     network, accounts = web2.sh(NETWORK).stdout, web2.sh("cat /etc/passwd").stdout
-    session = begin(site)
+    session = begin(site, "haven setup web2 --yes --config /root/plan.conf")
     join = wait_for_invitation(session)
 
     refused = web2.sh(join, check=False)
     print(refused.stdout)
     assert refused.returncode == 1 and "--yes" in refused.stdout
-    assert all(need in refused.stdout for need in ("user notes", "python3-psycopg2", "/etc/notes", "/etc/postgresql", "/usr/local/bin/prepare"))
+    assert all(need in refused.stdout for need in ("user notes", "psycopg2", "/etc/notes", "/etc/postgresql", "/usr/local/bin/prepare"))
     assert web2.sh("echo n | script -qec '%s' /dev/null" % join, check=False).returncode == 1
     assert web2.sh("cat /etc/passwd").stdout == accounts
     web2.sh("test ! -e /etc/haven/haven.conf; test ! -e /etc/notes")
@@ -109,7 +111,8 @@ def test_join_lists_asks_and_survives_kills(debian):
     assert "/usr/local/bin/announce differs" in output
     assert web2.sh("stat -c '%U %a' /opt/own").stdout == "squatter 4755\n"
     assert "# own" in web2.sh("cat /usr/local/bin/announce").stdout
-    same = "id postgres; id notes; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes; cat /etc/notes/* /etc/systemd/system/notes*.timer /usr/local/bin/prepare"
+    same = "id postgres; id notes; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes\n" \
+        "cat /etc/notes/* /etc/systemd/system/notes*.timer /usr/local/bin/prepare"
     assert web2.sh(same).stdout == web1.sh(same).stdout
     web2.sh("! journalctl | grep 'Starting postgresql'")
     web2.sh("! systemctl list-unit-files --state=enabled | grep -E 'postgresql|notes'")
@@ -192,3 +195,18 @@ def test_volume_is_emptied(debian):
     for machine in web1, web2:
         assert machine.sh("sed -n /drbd/p /proc/mounts; losetup -a\n"
                           "find /var/lib/haven-data /etc/drbd.d -name 'volume*' -o -name '*.res'").stdout == ""
+
+
+def test_recorded_plan_is_carried_out(debian):
+    """The plan is that of an interrupted teardown, with other units and without the database."""
+    server = debian.add("web1", 1, available=AVAILABLE)
+    server.sh("systemctl disable --now cron logrotate.timer; touch /etc/haven/key; mkdir -p /var/www/.haven/shop")
+    server.write("/var/lib/haven/former", """{"has_saved_configuration":true,"teardown":{"databases":{},"projects":{},"volumes":{},
+        "mirrors":{"/var/www/shop":true},"addresses":{"192.168.0.111/24":{"device":"","is_source":true}},
+        "units":{"logrotate.timer":{"enabled":true,"running":false,"is_trigger":true},
+        "cron.service":{"enabled":true,"running":true,"is_trigger":false}},"key":"/etc/haven/key","keeper":"web1"}}""")
+    server.sh("haven teardown")
+    assert server.sh("systemctl is-enabled cron logrotate.timer; systemctl is-active cron logrotate.timer").stdout.split() == [
+        "enabled", "enabled", "active", "inactive"]
+    assert "src 192.168.0.111" in server.sh("ip route show default").stdout
+    server.sh("ls -d {/etc/haven/key,/var/www/.haven/shop,/var/lib/haven}.before-teardown")

@@ -350,6 +350,19 @@ def test_a_drill_that_the_other_node_cannot_take_over_is_undone(cluster):
     assert "drill" not in web and web["failed_on"] == "", "no proof, and nothing that somebody must clear"
 
 
+def test_a_failed_drill_ends_when_the_checks_pass_again(cluster):
+    """On beta, the service accepts connections, but fails its check."""
+    check = "check command { command = \"/bin/sh -c 'test $(uname -n) = alpha'\" }"
+    echo = "process echo { command = \"%s - 7777\"  start-timeout = 3s }" % tool("echo")
+    c = cluster(arbiter="none", service="process", groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", first=echo + "\n" + check)])
+    c.start()
+    c.wait_status(lambda s: group(s)["age_us"] > 10e6, "the group has settled")
+    done = drill(c, "alpha", "--port", "7777")
+    web = group(c["alpha"].status())
+    assert done.returncode == 1 and (web["node"], web["verification"]) == ("alpha", "passed"), done.stderr
+    assert done.stderr.endswith(" s\n"), "the outage includes the seconds on beta"
+
+
 def test_a_reload_changes_only_what_differs(pair):
     c = pair(service="process")
     held, echo, start = group(c["alpha"].status())["epoch"], c.machine("alpha").pids("lab-echo"), now()
