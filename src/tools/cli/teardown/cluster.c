@@ -151,7 +151,19 @@ static char *build_emptying_text(const struct config *c, const struct view *v)
         return text;
 }
 
-/* Waits until the data is copied, and the services have started on it. The copy has no time limit. */
+/* Returns what keeps the volumes from being emptied, or "". */
+static const char *find_obstacle(const struct view *v)
+{
+        for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
+                if (strcmp(p->code, "volume-failing") == 0)
+                        return p->cause;
+        for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
+                if (TEXT_IS_ONE_OF(g->state, "blocked", "stopped") || g->maintenance[0])
+                        return g->maintenance[0] ? "a group is in maintenance" : g->text;
+        return "";
+}
+
+/* The copy has no time limit. */
 static bool wait_for_empty_volumes(const char *socket, const struct config *c)
 {
         char reported[PROBLEM_TEXT_SIZE] = "";
@@ -162,12 +174,11 @@ static bool wait_for_empty_volumes(const char *socket, const struct config *c)
                         cli_fail("havend has stopped; run 'systemctl start havend', and repeat this command");
                         return false;
                 }
-                for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
-                        if (strcmp(p->code, "volume-failing") == 0 && strcmp(p->cause, reported) != 0) {
-                                text_copy(reported, sizeof(reported), p->cause);
-                                printf("waiting until this is corrected: %s\n", reported);
-                                break;
-                        }
+                const char *obstacle = find_obstacle(v);
+                if (obstacle[0] && strncmp(obstacle, reported, sizeof(reported) / 2) != 0) {
+                        text_copy(reported, sizeof(reported), obstacle);
+                        printf("waiting until this is corrected: %s\n", reported);
+                }
         }
         return true;
 }
