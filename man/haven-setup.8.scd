@@ -100,7 +100,8 @@ name an account or a path of the application, or come from its packages. haven d
 ## Address
 
 If the present address becomes the virtual IP, the clients need no change, and the address remains the source of outgoing connections. haven
-adds the node's own address at run time, and prints the change that you must make in the network's configuration. Until then, the server
+adds the node's own address and removes the virtual IP from the *src* of routes, both only at run time. It
+prints the change that you must make in the network's configuration. Until then, the server
 briefly claims the virtual IP at each boot, which disturbs the clients of the other node.
 
 ## Checks

@@ -163,6 +163,24 @@ void network_remove_own_address(void)
                 (void)TOOL_TEST("ip", "address", "delete", added.address, "dev", added.device);
 }
 
+/* ip(8) omits the attribute by which it has selected a route. The kernel renews its own routes. */
+bool network_detach_routes(const struct config *c)
+{
+        const struct config_address_resource *virtual = find_virtual_ip(c);
+        char ip[IP_TEXT_SIZE];
+        bool good = true;
+
+        if (!virtual)
+                return true;
+        const char *family = virtual->ip.family == AF_INET6 ? "-6" : "-4";
+        auto_free char *routes = TOOL_READ("ip", family, "route", "show", "src", ip_format(&virtual->ip, ip));
+        for (char *rest = routes, *route; good && (route = strsep(&rest, "\n"));)
+                if (route[0] && !strstr(route, "proto kernel") && !strstr(route, "proto 96"))
+                        good = tool_run_with_input(TOOL_ARGV("ip", family, "-batch", "-"),
+                                                   PATH_FORMAT("route change %s\n", route));
+        return good;
+}
+
 void network_print_change(const struct config *c, int self)
 {
         const struct config_address_resource *virtual = find_virtual_ip(c);

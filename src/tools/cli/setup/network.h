@@ -18,5 +18,7 @@ bool network_check_new_addresses(const struct config *c, int self);
 bool network_add_own_address(const struct config *c, int self);
 /* Removes what network_add_own_address() has added in this process. */
 void network_remove_own_address(void);
+/* Takes the virtual IP out of the routes that name it as their source, because the kernel would delete them with it. */
+bool network_detach_routes(const struct config *c);
 /* Prints how the user must change the files that assign a virtual IP to this server. */
 void network_print_change(const struct config *c, int self);

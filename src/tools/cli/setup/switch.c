@@ -76,7 +76,7 @@ bool handover_switch(const struct handover *h)
         if (good)
                 printf("handing the services over to haven\n");
         fflush(stdout);
-        good = good && start_groups(h) && handover_wait_for_service(h);
+        good = good && network_detach_routes(h->plan) && start_groups(h) && handover_wait_for_service(h);
         if (!good)
                 go_back(h);
         return good;
