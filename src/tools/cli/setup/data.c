@@ -63,7 +63,7 @@ static void add_outermost(json_t *table, const char *path, const char *reason)
 
 /* A new application has not filled its directories yet. A server that starts as root creates private directories with
  * root's group for the temporary files of its workers. */
-static bool awaits_data(const char *path, const json_t *directory)
+static bool awaits_data(const json_t *unit, const char *path, const json_t *directory)
 {
         struct stat st;
 
@@ -71,7 +71,8 @@ static bool awaits_data(const char *path, const json_t *directory)
                 return false;
         if (json_has_string(directory, "evidence", "owned"))
                 return st.st_gid != 0 || st.st_mode & (S_IRWXG | S_IRWXO);
-        return json_has_string(directory, "evidence", "unit") || st.st_mode & S_IWOTH;
+        return json_has_string(directory, "evidence", "unit") ||
+               text_has_word(json_get_string(unit, "ReadWritePaths"), path) || st.st_mode & S_IWOTH;
 }
 
 /* A server that keeps its data in memory has a single file, which it opens only to save everything. SQLite looks alike. */
@@ -126,7 +127,7 @@ static void add_state(struct proposal *p, const char *unit)
                 else if (json_has_string(directory, "content", "state"))
                         add_data_directory(p, path,
                                            PATH_FORMAT("%s keeps data there", proposal_short_name(unit)));
-                else if (awaits_data(path, directory))
+                else if (awaits_data(json_object_get(p->units, unit), path, directory))
                         add_outermost(p->state, path,
                                       PATH_FORMAT("%s can store data there", proposal_short_name(unit)));
         }
@@ -359,6 +360,10 @@ void proposal_place_data(struct proposal *p)
                 proposal_note(p->losses, "In the %s database, no acknowledged commit.",
                               json_get_string(database, "type"));
         }
+        if (json_object_size(p->state) + json_object_size(p->databases) == 0)
+                proposal_note(
+                        p->doubts,
+                        "No data was found. If the application stores any, add a volume or mirror; see data.md.");
         exclude_databases(p, p->state, of_databases);
         exclude_databases(p, p->installed, of_databases);
         SET_FOREACH (p->installed, path)
