@@ -54,7 +54,8 @@ on a container, haven starts those that are stopped or missing. The group's chec
 If a container has kept exiting for 30 s, or stays unhealthy after its restart, haven restarts the project once, and then moves the group
 once. If the container still fails, the others keep running, and health reports *compose-service-failing*.
 
-An engine that hangs or is stopped causes no action while the containers run. If they do not, the group moves after a minute.
+An engine that hangs or is stopped causes no action while the containers run and the group's checks pass. Otherwise the group moves after a
+minute. The engine is also the containers' name server, so give the group a check.
 
 # PATHS
 
