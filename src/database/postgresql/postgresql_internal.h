@@ -294,6 +294,8 @@ struct pg_connect_option {
 /* Makes pg_connect() and pg_query() fail at once instead of waiting while `fd` is readable; -1 turns this
  * off. Used for queries to other nodes, so that a slow node does not delay a message from haven-core. */
 void pg_set_interrupt_fd(int fd);
+/* Returns true while that descriptor is readable. A failure then says nothing about the other node. */
+bool pg_is_interrupted(void);
 /* Connects to a server. `options` ends with a NULL name. Returns NULL with a message in `why` on failure. */
 PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size);
 /* Like pg_connect(), and copies the SQLSTATE of an error to `state`; "" if the error has none. */

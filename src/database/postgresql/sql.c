@@ -17,6 +17,11 @@ void pg_set_interrupt_fd(int fd)
         interrupt_fd = fd;
 }
 
+bool pg_is_interrupted(void)
+{
+        return poll(&(struct pollfd){.fd = interrupt_fd, .events = POLLIN}, 1, 0) == 1;
+}
+
 /* Waits for the socket. Returns false after the deadline, or if the descriptor of pg_set_interrupt_fd() is
  * readable. */
 static bool wait_for_socket(const PGconn *conn, short events, uint64_t until)

@@ -447,7 +447,9 @@ static enum pg_compare_result check_divergence(struct data_context *d)
         enum pg_compare_result comparison = PG_COMPARE_UNAVAILABLE;
         uint64_t system, segment_size;
 
-        if (r == NULL || PQntuples(r) != 1) {
+        if (r == NULL && pg_is_interrupted()) {
+                data_set_status(d, "connecting to the primary %s", name);
+        } else if (r == NULL || PQntuples(r) != 1) {
                 data_set_status(
                         d, "cannot connect to the primary %s: %s", name,
                         conn == NULL
