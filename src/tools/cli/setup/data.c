@@ -119,6 +119,12 @@ static void add_state(struct proposal *p, const char *unit)
                                 p->losses,
                                 "Probably all that %s has not yet saved to its only file in %s. Let it save each change at once.",
                                 proposal_short_name(unit), path);
+                if (json_has_string(directory, "content", "state") &&
+                    json_has_string(directory, "evidence", "login"))
+                        proposal_note(
+                                p->doubts,
+                                "Users log in to %s, but their passwords are not copied. Set them on %s too.",
+                                proposal_short_name(unit), p->peer);
                 if (json_get_bool(directory, "is_file"))
                         proposal_note(
                                 p->losses,
