@@ -241,7 +241,7 @@ def older_image_needs_an_operator(pair):
 def removal(pair):
     active = pair.active()
     pair.apply(MIRRORED.replace("compose shop", "# compose shop").replace("check http", "# check http"))
-    assert pair.containers(active) == {}
+    wait_for(lambda: pair.containers(active) == {}, PATIENCE, "Docker has noticed the stop", 1)
     wait_restart_policies(active)
     assert restart_policies(pair.standby()) == ["no"] * len(restart_policies(pair.standby()))
 
