@@ -136,12 +136,20 @@ static bool admit_peer(const struct handover *h)
                                                       h->plan->node[h->peer].name)) == CLI_OK;
 }
 
-/* The output of a successful command, such as the differences from a provisional configuration, is not shown. */
+static int run_and_wait(const void *argv)
+{
+        return !tool_run(argv, NULL);
+}
+
+/* The output of a successful command, such as the differences from a provisional configuration, is not
+ * shown. If this process is killed, a copy of it keeps the lock until the command has ended. */
 static bool run_haven(const char *command, const char *argument)
 {
         char program[PATH_MAX];
 
-        return realpath("/proc/self/exe", program) && TOOL_RUN(program, command, argument);
+        fflush(stdout);
+        return realpath("/proc/self/exe", program) &&
+               child_wait(child_fork(run_and_wait, TOOL_ARGV(program, command, argument))) == 0;
 }
 
 static bool has_project(const struct config *c)
