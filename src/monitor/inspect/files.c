@@ -374,7 +374,10 @@ static void compare_files(struct inspection *in, const struct program *p, const 
                 const json_t *local = json_object_get(own->digests, path);
                 if (local ? !json_equal(local, digest) : !own->is_partial)
                         report_file(in, p, path,
-                                    local ? "differs from that on" : "is missing or unused, unlike on");
+                                    local ? "differs from that on"
+                                    : access(path, F_OK) == -1
+                                            ? "is missing, unlike on"
+                                            : "is not executable or not included, unlike on");
         }
         json_object_foreach(own->digests, path, digest)
         {

@@ -249,7 +249,8 @@ LOCAL = r"""useradd -M app; groupadd secrets; usermod -aG secrets app; install -
 mkdir -p /var/www/cart /usr/local/share/{app/plugins,ca-certificates} /etc/ssl/certs; cd /usr/local/share
 echo $PWD/app/plugins >>/var/lib/dpkg/info/app.list; ln -s /var/www/cart app/plugins; install /etc/users ../bin/notice
 echo "<?php exec('/usr/local/bin/notice');" | tee /var/www/cart/{cart,commented,compiled}.php; chown daemon /var/www/cart/compiled.php
-echo x >ca-certificates/own.crt; ln -s $PWD/ca-certificates/own.crt /etc/ssl/certs/own.pem"""
+printf '#!/bin/sh\n# hidden\nif true; then exec commit -a; fi\n' >/var/www/cart/hook.sh; cp -p ../bin/notice ../bin/commit
+cp -p ../bin/notice ../bin/hidden; echo x >ca-certificates/own.crt; ln -s $PWD/ca-certificates/own.crt /etc/ssl/certs/own.pem"""
 
 
 def test_local_scripts_authorities_and_access_to_same_are_compared(servers):
@@ -257,14 +258,15 @@ def test_local_scripts_authorities_and_access_to_same_are_compared(servers):
                 groups=[group("app", "same = {/etc/secrets}", "service app@one { }")])
     c.start(timeout=120)
     wait_healthy(c)
-    c["beta"].sh("cd /var/www/cart; echo '// reviewed' >>commented.php; echo x >>compiled.php")
+    c["beta"].sh("cd /var/www/cart; echo '// reviewed' >>commented.php; echo x >>compiled.php; rm /usr/local/bin/hidden")
     check_reported(c, [
         ("gpasswd -d app secrets", "service-file-differs", "file /etc/secrets/key", "can read"),
         ("sed -i s/exec/run/ /var/www/cart/cart.php", "service-file-differs", "file /var/www/cart/cart.php", "differs"),
         ("chmod -x /usr/local/bin/notice", "service-file-differs", "file /usr/local/bin/notice", "can execute"),
         ("rm /etc/ssl/certs/own.pem", "service-file-differs", "file /etc/ssl/certs/own.pem", "does not exist"),
+        ("rm /usr/local/bin/commit", "service-file-differs", "file /usr/local/bin/commit", "does not exist"),
     ])
-    assert len(c["alpha"].status()["problems"]) == 4
+    assert len(c["alpha"].status()["problems"]) == 5
 
 
 def test_a_wrong_clock_is_reported(cluster):

@@ -2,6 +2,7 @@
  * same ones. The processes are not consulted, so that all nodes get the same result. */
 #include "monitor/inspect/inventory/inventory.h"
 
+#include "base/array.h"
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
@@ -18,6 +19,10 @@
 #define SCRIPT_NAMES    "*.@(cgi|js|lua|php|pl|pm|py|rb|sh|wsgi)"
 #define LOCAL_SOFTWARE  "/@(home|opt|srv|usr/local|var/lib|var/www)/*"
 
+#define COMMAND_SEPARATORS "\n;&|(`"
+#define COMMAND_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._"
+#define COMMAND_PREFIXES   "do elif else exec if then until while"
+
 struct script_search {
         const struct inspection *in;
         struct program *program;
@@ -32,6 +37,26 @@ static bool resolve(const struct script_search *s, const char *name, char path[s
                text_is_sanitized(path) && inventory_is_local(s->in, path) && stat(path, ret_st) == 0;
 }
 
+/* Adds the paths at which the commands of a shell script can be. Any word that follows a separator counts as one. */
+static void add_shell_commands(json_t *named, const char *text)
+{
+        static const char *const directories[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
+                                                  "/usr/bin"};
+
+        for (const char *at = text; *at; at += strcspn(at, COMMAND_SEPARATORS)) {
+                at += strspn(at, COMMAND_SEPARATORS " \t");
+                int n = (int)strspn(at, COMMAND_CHARACTERS);
+                for (; at[n] == ' ' && text_has_word(COMMAND_PREFIXES, PATH_FORMAT("%.*s", n, at));
+                     n = (int)strspn(at, COMMAND_CHARACTERS))
+                        at += n + strspn(at + n, " ");
+                if (*at == '#')
+                        at += strcspn(at, "\n");
+                for (size_t i = 0; n > 0 && n <= NAME_MAX && at[n] != '=' && i < ARRAY_SIZE(directories); i++)
+                        json_object_set_new(named, PATH_FORMAT("%s/%.*s", directories[i], n, at),
+                                            json_true());
+        }
+}
+
 /* The programs that a script calls must exist on a standby too. */
 static void add_called_programs(const struct script_search *s, const char *text)
 {
@@ -41,6 +66,9 @@ static void add_called_programs(const struct script_search *s, const char *text)
         struct stat st;
 
         inventory_add_embedded_paths(named, text, strlen(text));
+        if (fnmatch("#!*[/ ]?(ba|da)sh?( *)", PATH_FORMAT("%.*s", (int)strcspn(text, "\n"), text),
+                    FNM_EXTMATCH) == 0)
+                add_shell_commands(named, text);
         json_object_foreach(named, path, unused)
         {
                 if (inspect_stat(s->in, path, &st) && S_ISREG(st.st_mode) && st.st_mode & S_IXUSR)
