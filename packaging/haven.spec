@@ -6,7 +6,7 @@
 %global firewalld_services %{_prefix}/lib/firewalld/services
 
 Name:           haven
-Version:        0.5.0
+Version:        0.6.0
 Release:        1%{?dist}
 Summary:        High availability for services on two or more servers
 License:        GPL-2.0-or-later
@@ -217,6 +217,9 @@ fi
 %{_libdir}/pkgconfig/libhaven.pc
 
 %changelog
+* Mon Jan 04 2027 The haven maintainers <maintainers@haven.example.org> - 0.6.0-1
+- New upstream release
+
 * Sat Jan 02 2027 The haven maintainers <maintainers@haven.example.org> - 0.5.0-1
 - New upstream release
 
