@@ -3,6 +3,7 @@
 
 #include "cluster/groups/maintenance.h"
 
+#include <assert.h>
 #include <string.h>
 
 #define BIT(i) (1ULL << (i))
@@ -386,6 +387,7 @@ static bool fits_by_displacing(const struct placement_context *ctx, const struct
  * leaves room for the groups that are being retried, or their next attempt would move it away again. */
 static bool may_fail_back(const struct placement_context *ctx, const struct colocation_unit *u, uint8_t node)
 {
+        assert(node != NODE_NONE);
         return u->rank == RANK_ELIGIBLE && u->move_target == NODE_NONE && !u->in_maintenance &&
                !u->failed_dependents && ctx->q->stable[u->main_group] & BIT(node) &&
                ctx->q->settings->group[u->main_group].policy.failback != FAILBACK_MANUAL &&

@@ -1,7 +1,6 @@
 /* Keeps this node's latest pauses in the run directory (saved_pauses.h). */
 #include "daemon/core/saved_pauses.h"
 
-#include "base/cleanup.h"
 #include "base/file.h"
 #include "cluster/timing/restart_cost.h"
 
@@ -34,10 +33,13 @@ void core_saved_pauses_update(struct core *core)
         if (newest.length.us == 0 || newest.end.us == last_saved_end.us)
                 return;
         last_saved_end = newest.end;
-        auto_fclose FILE *file = fopen(CORE_RUN_PATH(core, PATH_PAUSES), "we");
-        for (size_t i = PAUSES_REPEAT_THRESHOLD; file && i > 0; i--) {
+        FILE *file = fopen(CORE_RUN_PATH(core, PATH_PAUSES), "we");
+        if (!file)
+                return;
+        for (size_t i = PAUSES_REPEAT_THRESHOLD; i > 0; i--) {
                 struct interruption pause = cluster_recent_pause(core->cluster, i - 1);
                 if (pause.length.us > 0)
                         fprintf(file, "%" PRId64 " %" PRId64 "\n", pause.end.us, pause.length.us);
         }
+        fclose(file);
 }

@@ -189,10 +189,12 @@ static instant get_release_deadline(struct supervisor *s, instant lease_end, ins
 /* The killed haven-core could not record this pause. See daemon/core/saved_pauses.h. */
 static void save_pause(const struct supervisor *s, instant end, span length)
 {
-        auto_fclose FILE *file = fopen(PATH_FORMAT("%s/%s", s->options.run_dir, PATH_PAUSES), "ae");
+        FILE *file = fopen(PATH_FORMAT("%s/%s", s->options.run_dir, PATH_PAUSES), "ae");
 
-        if (file)
-                fprintf(file, "%" PRId64 " %" PRId64 "\n", end.us, length.us);
+        if (!file)
+                return;
+        fprintf(file, "%" PRId64 " %" PRId64 "\n", end.us, length.us);
+        fclose(file);
 }
 
 void supervisor_enforce_lease(struct supervisor *s, instant now)

@@ -362,6 +362,7 @@ static void provide_volumes(const struct watcher *w)
                 auto_docker_reply created =
                         docker_call("POST /volumes/create",
                                     json_pack("{s:s, s:o*}", "Name", name, "Labels", labels), DOCKER_TIMEOUT);
+                (void)created; /* The next assessment repeats a failed request. */
         }
 }
 

@@ -12,6 +12,7 @@
 #include "base/system/memory_file.h"
 #include "base/text.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -47,7 +48,10 @@ const char *compose_find_program(void)
 
 static const char *get_first_file(const json_t *project)
 {
-        return json_string_value(json_array_get(json_object_get(project, "files"), 0));
+        const char *file = json_string_value(json_array_get(json_object_get(project, "files"), 0));
+
+        assert(file);
+        return file;
 }
 
 static const char *format_beside(char path[static PATH_MAX + 1], const char *file, const char *name)
@@ -496,6 +500,7 @@ static bool verify_project(const json_t *project, const json_t *model, char why[
 
 json_t *compose_read_project(const char *name, char *const *files, char why[static COMPOSE_ERROR_SIZE])
 {
+        assert(files[0]);
         for (char *const *file = files; *file; file++)
                 if (!is_file(*file)) {
                         text_format(why, COMPOSE_ERROR_SIZE, "the file %s does not exist", *file);

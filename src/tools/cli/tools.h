@@ -30,8 +30,8 @@ void set_add_words(json_t *set, const char *text);
 /* Prints "PREFIX A, B, C" and a newline, unless the set is empty. */
 void set_print(const char *prefix, const json_t *set);
 #define SET_FOREACH(set, member)                                                                             \
-        for (const char *member = json_object_iter_key(json_object_iter((json_t *)(set))); member;           \
-             member = json_object_iter_key(                                                                  \
+        for (const char *(member) = json_object_iter_key(json_object_iter((json_t *)(set))); (member);       \
+             (member) = json_object_iter_key(                                                                \
                      json_object_iter_next((json_t *)(set), json_object_key_to_iter(member))))
 
 bool tool_has_systemd(void);

@@ -69,8 +69,11 @@ static const json_t *find_entry(const json_t *local, const char *address, bool i
         json_t *entry;
         size_t i;
 
-        json_array_foreach(local, i,
-                           entry) if (json_has_string(entry, "local", address) == is_equal) return entry;
+        json_array_foreach(local, i, entry)
+        {
+                if (json_has_string(entry, "local", address) == is_equal)
+                        return entry;
+        }
         return NULL;
 }
 

@@ -160,7 +160,9 @@ static void add_configuration(struct proposal *p, const char *unit)
         size_t i;
 
         json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "configuration"), i, path)
+        {
                 proposal_add(p->files, json_string_value(path), "%s reads it", proposal_short_name(unit));
+        }
 }
 
 void proposal_add_unit_files(struct proposal *p, const char *unit)
@@ -173,8 +175,10 @@ void proposal_add_unit_files(struct proposal *p, const char *unit)
                 proposal_add(p->files, json_get_string(json_object_get(p->units, unit), "FragmentPath"),
                              "a local unit");
         json_array_foreach(json_object_get(proposal_get_inventory(p, unit), "installed"), i, path)
+        {
                 add_outermost(p->installed, json_string_value(path),
                               PATH_FORMAT("%s uses it, and no package has it", proposal_short_name(unit)));
+        }
 }
 
 void proposal_find_data(struct proposal *p)

@@ -45,14 +45,17 @@ json_t *network_list_addresses(const char *host)
         size_t d, i;
 
         json_array_foreach(devices, d, device)
-                json_array_foreach(json_object_get(device, "addr_info"), i, entry)
         {
-                if (ip_parse(host, &wanted) != 0 || ip_parse(json_get_string(entry, "local"), &ip) != 0 ||
-                    !ip_same_network(&ip, &wanted, (uint8_t)json_get_integer(entry, "prefixlen")) ||
-                    json_get_bool(entry, "temporary"))
-                        continue;
-                json_object_set(entry, "device", json_object_get(device, "ifname"));
-                json_array_append(found, entry);
+                json_array_foreach(json_object_get(device, "addr_info"), i, entry)
+                {
+                        if (ip_parse(host, &wanted) != 0 ||
+                            ip_parse(json_get_string(entry, "local"), &ip) != 0 ||
+                            !ip_same_network(&ip, &wanted, (uint8_t)json_get_integer(entry, "prefixlen")) ||
+                            json_get_bool(entry, "temporary"))
+                                continue;
+                        json_object_set(entry, "device", json_object_get(device, "ifname"));
+                        json_array_append(found, entry);
+                }
         }
         return found;
 }
@@ -98,7 +101,6 @@ bool network_check_new_addresses(const struct config *c, int self)
 /* Returns the set of the network's configuration files that have the address. */
 static json_t *find_files(const struct ip *ip)
 {
-        json_auto_t *all = json_object();
         json_t *found = json_object();
         char text[IP_TEXT_SIZE];
         glob_t files;

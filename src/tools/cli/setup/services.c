@@ -158,12 +158,18 @@ static bool take_inventory(struct proposal *p, const json_t *names)
         if (!result)
                 return !cli_fail(
                         "cannot take the inventory with haven-inspect; check that the package haven is installed");
-        json_array_foreach(json_object_get(result, "programs"), i, entry) json_object_set(
-                json_object_get(p->units, json_get_string(entry, "object") + strlen("service ")), "inventory",
-                entry);
-        json_array_foreach(json_object_get(result, "findings"), i,
-                           entry) if (json_has_string(entry, "code", "inspection-incomplete"))
-                proposal_note(p->doubts, "The search was incomplete: %s.", json_get_string(entry, "cause"));
+        json_array_foreach(json_object_get(result, "programs"), i, entry)
+        {
+                json_object_set(
+                        json_object_get(p->units, json_get_string(entry, "object") + strlen("service ")),
+                        "inventory", entry);
+        }
+        json_array_foreach(json_object_get(result, "findings"), i, entry)
+        {
+                if (json_has_string(entry, "code", "inspection-incomplete"))
+                        proposal_note(p->doubts, "The search was incomplete: %s.",
+                                      json_get_string(entry, "cause"));
+        }
         return true;
 }
 

@@ -152,9 +152,11 @@ static void write_project(const struct proposal *p, const char *name, FILE *to)
         json_t *file;
         size_t i, n = 0;
 
-        json_array_foreach(json_object_get(json_object_get(p->projects, name), "files"), i, file) n +=
-                text_format(list + n, sizeof(list) - n, "%s%s", i ? ", " : "",
-                            QUOTED(json_string_value(file)));
+        json_array_foreach(json_object_get(json_object_get(p->projects, name), "files"), i, file)
+        {
+                n += text_format(list + n, sizeof(list) - n, "%s%s", i ? ", " : "",
+                                 QUOTED(json_string_value(file)));
+        }
         write_line(to, "has running containers", "    compose %s { file = {%s} }", name, list);
 }
 

@@ -18,7 +18,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define EMPTYING_CONFIG  PATH_STATE_DEFAULT "/teardown.conf"
+#define EMPTYING_CONFIG  (PATH_STATE_DEFAULT "/teardown.conf")
 #define INDENT           "    "
 #define POLL_INTERVAL_US 200000
 #define KEEPER_TIMEOUT   span_s(120)

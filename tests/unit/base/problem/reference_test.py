@@ -61,9 +61,10 @@ def test_no_source_file_quotes_a_list_of_codes():
 
 def test_entry_without_a_column_does_not_compile(tmp_path):
     def compiles(columns):
-        (tmp_path / "base/problem/problems.def").write_text('PROBLEM(problem_new, "new", %s, .delay_s = 1, .remedy = "")\n' % ", ".join(columns))
-        return subprocess.run(["cc", "-fsyntax-only", "-D_GNU_SOURCE", "-I", tmp_path, "-I", ROOT / "src", ROOT / "src/base/problem/type.c"],
-                              capture_output=True).returncode == 0
+        entry = 'PROBLEM(problem_new, "new", %s, .delay_s = 1, .remedy = "")\n' % ", ".join(columns)
+        (tmp_path / "base/problem/problems.def").write_text(entry)
+        command = ["cc", "-fsyntax-only", "-D_GNU_SOURCE", "-I", tmp_path, "-I", ROOT / "src", ROOT / "src/base/problem/type.c"]
+        return subprocess.run(command, capture_output=True).returncode == 0
 
     (tmp_path / "base/problem").mkdir(parents=True)
     complete = ["WARNING", "NO_EFFECT", "SEPARATE", "PLANNED_WORK"]
