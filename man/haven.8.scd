@@ -456,7 +456,7 @@ Units
 Files
 	The services' configuration, the paths of *same*, unit files, local certificate authorities, and programs that no package has are
 	copied. A path in _/etc_ becomes equal to the inviting node's, and replaced files go to _/var/backups/haven-join_.
-	Elsewhere, no file is replaced. Missing directories are
+	A mail server also gets _/etc/mailname_ and _/etc/aliases_. Elsewhere, no file is replaced. Missing directories are
 	created. The contents of replicated directories are not copied, and neither are the files of the machine, such as its network
 	configuration, firewall rules, host keys and _/etc/hosts_.
 

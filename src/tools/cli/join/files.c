@@ -22,11 +22,11 @@
 #include <unistd.h>
 
 #define CHUNK_SIZE (256 << 10)
-#define MACHINE_FILES                                                                                             \
-        "/etc/@(NetworkManager|alternatives|apt|cloud|crypttab|dhcp/dhclient*|dpkg|firewalld|fstab|group?(-)|"    \
-        "gshadow?(-)|haven|host.conf|hostname|hosts|iproute2|iptables|ld.so.cache|localtime|machine-id|mailname|" \
-        "mtab|netplan|network|networks|nftables*|nsswitch.conf|os-release|*_version|passwd?(-)|resolv*|"          \
-        "shadow?(-)|ssh/ssh_host_*|ssl/certs/ca-certificates.crt|sub[gu]id?(-)|sysconfig/network*|"               \
+#define MACHINE_FILES                                                                                          \
+        "/etc/@(NetworkManager|alternatives|apt|cloud|crypttab|dhcp/dhclient*|dpkg|firewalld|fstab|group?(-)|" \
+        "gshadow?(-)|haven|host.conf|hostname|hosts|iproute2|iptables|ld.so.cache|localtime|machine-id|"       \
+        "mtab|netplan|network|networks|nftables*|nsswitch.conf|os-release|*_version|passwd?(-)|resolv*|"       \
+        "shadow?(-)|ssh/ssh_host_*|ssl/certs/ca-certificates.crt|sub[gu]id?(-)|sysconfig/network*|"            \
         "systemd/@(network*|resolved*)|systemd/system/@(*.wants|*.requires|haven*)|ufw|wireguard)"
 
 bool join_is_machine_file(const char *path)

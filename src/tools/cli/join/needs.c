@@ -124,6 +124,15 @@ static void add_matching_roots(struct collector *c, const char *pattern)
         globfree(&found);
 }
 
+/* Debian's mail servers share these files, so no inventory attributes them to one. Postfix does not start without the first. */
+static void add_mail_files(struct collector *c)
+{
+        if (!json_object_get(c->roots, "/etc/postfix") && !json_object_get(c->roots, "/etc/exim4"))
+                return;
+        add_matching_roots(c, "/etc/mailname");
+        add_matching_roots(c, "/etc/aliases*");
+}
+
 static bool examine_copied_file(const json_t *entry, void *user)
 {
         struct collector *c = user;
@@ -416,6 +425,7 @@ json_t *join_collect_needs(const struct config *planned)
         json_object_set_new(needs, "time_zone", json_string(join_describe_time_zone()));
         add_matching_roots(&c, JOIN_AUTHORITIES_DIRECTORY "/*");
         add_matching_roots(&c, "/etc/tmpfiles.d/*.conf");
+        add_mail_files(&c);
         json_object_set_new(needs, "roots", describe_roots(&c));
         add_home_directories(&c);
         join_complete_packages(c.packages, planned);
