@@ -358,14 +358,17 @@ const char *join_describe_system(void)
         return text;
 }
 
+/* `systemctl list-unit-files` keeps systemd busy for so long that it can time out on a slow machine. */
 json_t *join_list_enabled_units(void)
 {
-        auto_free char *text =
-                TOOL_READ("systemctl", "list-unit-files", "--state=enabled", "--no-legend", "--full");
         json_t *units = json_object();
+        glob_t found;
 
-        for (char *rest = text, *line; (line = strsep(&rest, "\n")) && line[0];)
-                set_add(units, strsep(&line, " "));
+        if (glob("/etc/systemd/system/*.{wants,requires}/*", GLOB_BRACE, NULL, &found) != 0)
+                return units;
+        for (char **path = found.gl_pathv; *path; path++)
+                set_add(units, basename(*path));
+        globfree(&found);
         return units;
 }
 
