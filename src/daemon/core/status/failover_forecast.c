@@ -119,6 +119,10 @@ static void explain_no_failover_target(const struct core *core, int group, struc
         const struct cluster_group *g = &core->settings->group[group];
         uint64_t current = cluster_replication_instructions(core->cluster, (uint8_t)group).sync_set;
         char text[PROBLEM_TEXT_SIZE] = "", why[CLUSTER_TEXT_SIZE];
+        const char *constraint =
+                g->with & ~(1ULL << group)
+                        ? "this group and those that must run with it cannot all run there"
+                        : "not enough capacity, or a group that must be kept apart from this group runs there";
         bool has_problem = true;
         size_t n = 0;
 
@@ -131,11 +135,8 @@ static void explain_no_failover_target(const struct core *core, int group, struc
                 has_problem &= code == CODE_NODE_OFFLINE || code == CODE_MARKED_FAILED ||
                                code == CODE_REPLICA_NEVER_PROMOTED ||
                                (code == CODE_REPLICA_OUT_OF_SYNC && !(current & 1ULL << node));
-                n += text_format(
-                        text + n, sizeof(text) - n, "%s%s: %s", n ? "; " : "", core->config->node[node].name,
-                        code == CODE_ELIGIBLE
-                                ? "not enough capacity, or a group that must be kept apart from this group runs there"
-                                : why);
+                n += text_format(text + n, sizeof(text) - n, "%s%s: %s", n ? "; " : "",
+                                 core->config->node[node].name, code == CODE_ELIGIBLE ? constraint : why);
         }
         set_forecast(f, SURVIVES_NO, has_problem, "no other node could run the group (%s)", text);
 }
