@@ -11,15 +11,25 @@ from virtual import UserModeMachine
 
 EXTRA_OUTAGE = 5  # seconds beyond the application's own restart
 UNSYNCED_LOSS = 5
+MAIL = " --mail ops@example.org --mail-server 192.168.0.25"
 # What the command prints at the beginning of each step.
 STEPS = ["preparing web1", "web2 can join", "the witness can join", "handing the services over",
          "the services run under haven", "copying the data"]
-STATE = """systemctl list-unit-files --no-legend --state=enabled; find /etc/systemd/system -path '*.d/*'
+STATE = """find /etc/systemd/system -type l -o -path '*.d/*' | sort
 systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 | grep -v ^user"""
 
 
 def begin(site, command=pairing.COMMAND, typed=None):
     return pairing.Session(site.web1, {"web2": site.web2, "witness": site.witness}, command, typed)
+
+
+def begin_with_slow_timing(site, options):
+    """A UserModeMachine has no real-time priority, and needs the timing of docs/disturbances.md. Returns the plan too."""
+    plan = site.web1.sh("haven setup web2 --witness --print " + pairing.ANSWERS + options).stdout
+    plan = plan.replace("cluster web { }", "cluster web { heartbeat = 1s  dead = 10s  accept = {node-paused-repeatedly} }")
+    print(plan)
+    site.web1.write("plan.conf", plan)
+    return begin(site, "haven setup web2 --yes --config plan.conf"), plan
 
 
 def restart_time(site):
@@ -62,25 +72,27 @@ def test_three_commands_make_a_pair(debian, application, kind):
     post.start()
     own_restart, before, start = restart_time(site), site.web1.sh(STATE).stdout, now()
 
-    done = begin(site, pairing.COMMAND + " --mail ops@example.org --mail-server 192.168.0.25").finish()
+    session, plan = begin_with_slow_timing(site, MAIL) if kind else (begin(site, pairing.COMMAND + MAIL), None)
+    done = session.finish()
+    proposal = plan or done.stdout
     outage = site.outage(start)
     print("the set-up: an outage of %.1f s; the application's own restart takes %.1f s" % (outage, own_restart))
     print(site.web1.sh("haven events -n 100", check=False).stdout)
     assert done.returncode == 0
-    assert ("volume web" in done.stdout) == bool(kind)
-    assert not re.search(r"service (ssh|cron|dbus|systemd)", done.stdout)
-    assert site.web1.sh("cat /etc/haven/haven.conf").stdout in done.stdout
+    assert ("volume web" in proposal) == bool(kind)
+    assert not re.search(r"service (ssh|cron|dbus|systemd)", proposal)
+    assert site.web1.sh("cat /etc/haven/haven.conf").stdout in proposal
     assert outage <= own_restart + EXTRA_OUTAGE
     pairing.change_network(site.web1, done.stdout)
     wait_healthy(site.web1)
     assert site.lost(site.web1) == [] and post.mails() == []
 
-    lost = check_power_cut(site, done.stdout)
+    lost = check_power_cut(site, proposal)
     post.wait(1, "the mail about the power cut", PATIENCE)
     assert "flapping" not in str(post.mails())
     site.web1.switch_on()
     site.web1.wait_up()
-    wait_for(lambda: "would fail over to web1" in site.web2.sh("haven status").stdout, PATIENCE, "web1 has caught up", 1)
+    wait_for(lambda: all(group["survives"] is True for group in pairing.status(site.web2)["groups"]), PATIENCE, "web1 has caught up", 1)
     check_way_back(site, before, lost)
 
 
@@ -102,6 +114,19 @@ def test_questions_and_drill_at_a_terminal(debian):
     wait_for(lambda: "would fail over to web1" in site.web2.sh("haven status").stdout, PATIENCE, "web1 is a standby", 1)
     site.wait_served()
     assert site.lost(site.web2) == []
+
+
+def test_mail_server_keeps_its_domain_and_aliases(debian):
+    """Both are outside /etc/postfix. The package writes no /etc/mailname on a server whose host name has no domain."""
+    witness = debian.add("witness", 9, available=["postfix"], haven=["haven-witness"])
+    web1, web2 = (debian.add(name, number, available=["postfix"]) for name, number in (("web1", 111), ("web2", 2)))
+    web1.sh("echo 'postfix postfix/mailname string example.org' | debconf-set-selections\n"
+            "NEEDRESTART_SUSPEND=1 apt-get install -y -q --no-install-recommends postfix\n"
+            "echo 'sales: /tmp/sales' >>/etc/aliases; newaliases; systemctl restart postfix")
+    assert pairing.Session(web1, {"web2": web2, "witness": witness}).finish().returncode == 0
+    web1.sh("haven move web web2")
+    witness.sh("curl -sS smtp://192.168.0.111 --mail-from ops@example.net --mail-rcpt sales@example.org -T -", input="Subject: order\r\n")
+    wait_for(lambda: web2.sh("grep -q order /tmp/sales", check=False).returncode == 0, PATIENCE, "web2 delivers the mail", 0.5)
 
 
 def check_failed_handover(site, before):
