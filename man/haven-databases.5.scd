@@ -557,9 +557,9 @@ whose relay log cannot be read, must catch up before it can be promoted.
 
 A replica can be promoted only while its GTID history (*gtid_binlog_state*) is contained in the primary's. haven compares the histories
 twice a second, and checks before a promotion that no client has written to the replica. A replica takes a full copy if it has a
-transaction of its own, if a client has replayed a binary log on it, or if it cannot apply a transaction. Any other change made with
-*sql_log_bin* = 0, or under the primary's *server_id*, can go undetected. After three full copies less than 30 minutes apart, a replica
-stops replicating until 30 minutes after the third.
+transaction of its own, if a client has replayed a binary log on it, or if it cannot apply a transaction. Any other change made
+with *sql_log_bin* = 0, or under the primary's *server_id*, can go undetected. After three full copies less than 30 minutes apart, a
+replica stops replicating until 30 minutes after the third.
 
 _Maintenance statements_ are exempt, because they change no data: every form of *FLUSH*, and *ANALYZE* and *OPTIMIZE* of tables or
 partitions. *REPAIR TABLE* is not among them. The replica's binary log then has a sequence number twice. Give *mariadb-binlog* the option
