@@ -2,6 +2,7 @@
 
 A run that was killed cannot. So each run first removes what belongs to runs whose process is gone, and nothing else: a
 process is known by its number only to those who have the same numbers, so two letters stand for them (pid_namespaces(7))."""
+import contextlib
 import fcntl
 import os
 import re
@@ -12,6 +13,7 @@ import time
 
 from .tools import run
 
+LOOP_CLR_FD = 0x4C01
 CGROUPS = next((d for d in ("/sys/fs/cgroup", "/sys/fs/cgroup/unified") if os.path.exists(d + "/cgroup.procs")
                 and os.access(d, os.W_OK)), "")
 OURS = re.compile(r"^hv(\d+)([a-z]{2})-")
@@ -119,12 +121,20 @@ def in_memory(directory):
     run("mount", "-t", "tmpfs", "-o", "mode=755", "lab", directory)
 
 
+def detach_loop_device(device, directory):
+    """While the device is open, it cannot be released and go to another test. One that is mounted goes with its last mount."""
+    with contextlib.suppress(OSError), open(device, "rb") as opened:
+        with open("/sys/block/%s/loop/backing_file" % os.path.basename(device), "rb") as f:
+            if f.read().startswith(os.fsencode(directory) + b"/"):
+                fcntl.ioctl(opened, LOOP_CLR_FD)
+
+
 def directory_remove(path):
     """Removes a run's directory, and first the loop devices of its files, and what is mounted there."""
     for line in run("losetup", "-nlO", "NAME,BACK-FILE", check=False).splitlines():
         device, file = line.split(maxsplit=1)
         if file.startswith(path + "/"):
-            run("losetup", "-d", device, check=False)  # one that is mounted goes with its last mount
+            detach_loop_device(device, path)
     with open("/proc/self/mounts", encoding="utf-8") as f:
         mounted = [line.split()[1] for line in f]
     for place in reversed(mounted):
