@@ -52,7 +52,8 @@ class Machine:
 
     def end(self):
         run("umount", self.point, check=False)
-        run("losetup", "-d", self.device, check=False)
+        # Only once: afterward, the device may belong to another test.
+        run("losetup", "-d", self.device)
 
 
 @pytest.fixture
@@ -306,7 +307,7 @@ def test_a_kernel_interface_below_the_mount_point_may_be_hidden(machines):
         assert alpha.call("monitor").returncode == 0
         assert alpha.call("stop").returncode == 0
     finally:
-        alpha.end()
+        run("umount", alpha.point, check=False)
         run("umount", below)
 
 
