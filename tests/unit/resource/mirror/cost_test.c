@@ -124,12 +124,16 @@ static void an_open_log_is_read_whole_every_five_minutes(void **state)
 {
         begin_with("head -c 4M /dev/urandom >a/log");
         int log = openat(p.node[0].m.tree.root, "a/log", O_WRONLY | O_APPEND | O_CLOEXEC);
+        int watch = append_watch_start(log);
 
         read_for_line(log);
-        if (read_for_line(log) > MIB) { /* The kernel does not report appends. */
+        bool observed = watch != -1 && append_watch_is_append_only(watch, log);
+        close(watch);
+        if (!observed) { /* The kernel does not report appends. */
                 close(log);
                 skip();
         }
+        assert_in_range(read_for_line(log), 0, MIB / 4);
         advance_clocks(270);
         assert_in_range(read_for_line(log), 0, MIB / 4);
         advance_clocks(31);
