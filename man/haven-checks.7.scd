@@ -22,8 +22,8 @@ A _local error_, such as a lack of file descriptors or a missing source address,
 *fall* of them in a row, the check is _unknown_. A probe that fails while the checker itself stalls is repeated once.
 
 After a group has started, no failure counts until the check has been up once, or for the longest *start-timeout* of its *service*,
-*process*, *script* and *ocf* resources. Until then, a service that never answers cannot be told from one that is still loading its data. A
-lower *start-timeout* thus replaces it, or undoes a bad switchover, sooner. Health is critical if a check is still failing 25s after the
+*process*, *script* and *ocf* resources. Until then, haven assumes that a service that does not answer is still loading its data. With a
+lower *start-timeout*, haven recovers the group, or undoes a bad switchover, sooner. Health is critical if a check is still failing 25s after the
 outage began. With *report-only*, only a refused connection or a late response is ignored.
 
 If a failed check has caused a restart, only those two failures are ignored for that long. Any other counts again after twice the time that

@@ -114,7 +114,7 @@ seconds. A director that stops sends them again, for at most half a second. Afte
 
 The kernel cannot change the server of a persistent client on a standby director. The standby therefore drops and requests again all entries
 of a server that has had weight 0: when the server returns to service, and before a switchover, which takes about two seconds longer. After
-a failover during a drain, the clients that had left the drained server are assigned anew.
+a failover during a drain, the scheduler chooses a server again for each client that had left the drained server.
 
 haven ignores the messages of other clusters' directors while all online nodes of the group run this release. The kernel's own protocol has
 no authentication, and adds every connection that arrives with the same *sync-id*.
