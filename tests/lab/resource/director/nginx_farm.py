@@ -143,7 +143,12 @@ class Farm:
         return servers[0 if name == "one" else 1]
 
     def wait_state(self, name, state, node="alpha"):
-        wait_for(lambda: self.server(name, node)["state"] == state, 30, lambda: "%s: %s" % (name, self.server(name, node)))
+        """Also waits for the kernel's table, which haven-nft changes after the state has changed."""
+        def is_applied():
+            server = self.server(name, node)
+            return server["state"] == state and server.get("weight") == server.get("weight_wanted")
+
+        wait_for(is_applied, 30, lambda: "%s: %s" % (name, self.server(name, node)))
 
 
 @pytest.fixture

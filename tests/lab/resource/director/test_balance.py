@@ -184,6 +184,8 @@ def test_a_client_stays_with_its_server_and_servers_see_the_director(farm):
     f = farm(words="backend = %s  masquerade = yes" % backend, virtual="persistence = 5m")
     f.cluster.wait_group("lb", "alpha")
     wait_for(lambda: "none" not in f.share(2), 20, "it serves")
+    f.wait_state("one", "up")
+    f.wait_state("two", "up")
     assert len(f.share()) == 1
     assert f.get("/who") in (GATEWAY, f.cluster.machine("alpha").address["back"])
     server = f.get()
