@@ -19,6 +19,7 @@ helpers += {'haven-data': {
 if pq.found()
   plugins += {'haven-data-postgresql': {
     'sources': files('postgresql/adopt.c', 'postgresql/installation.c', 'postgresql/operations.c', 'postgresql/postgresql.c',
+                     'postgresql/connection.c',
                      'postgresql/server.c', 'postgresql/sessions.c', 'postgresql/sql.c', 'postgresql/warnings.c', 'postgresql/environment.c',
                      'postgresql/config/check.c', 'postgresql/config/compare.c', 'postgresql/config/durability.c',
                      'postgresql/config/hba.c', 'postgresql/config/limits.c', 'postgresql/config/overrides.c', 'postgresql/config/parser.c',

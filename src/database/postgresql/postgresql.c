@@ -1,5 +1,5 @@
-/* The PostgreSQL engine of haven-data (postgresql_internal.h): connects to the local server and inspects
- * it. The roles are in replication/primary.c and replication/replica.c. */
+/* The PostgreSQL engine of haven-data (postgresql_internal.h): inspects the local server.
+ * The roles are in replication/primary.c and replication/replica.c. */
 #include "database/postgresql/postgresql_internal.h"
 
 #include "base/text.h"
@@ -15,7 +15,6 @@
 #include <string.h>
 
 #define FOREIGN_SHUTDOWN_TIMEOUT_MS 30000
-#define CONNECT_TIMEOUT_MS          500
 #define POSITION_SAVE_INTERVAL_MS   2000
 #define HOUSEKEEPING_INTERVAL_MS    5000
 #define DURABILITY_CHECK_MS         1000
@@ -76,61 +75,6 @@ static int engine_init(struct data_context *d)
         return 0;
 }
 
-void pg_disconnect(struct data_context *d)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-
-        PQfinish(pg->conn);
-        PQfinish(pg->checkpoint_conn);
-        PQfinish(pg->unlogged.reindex_conn);
-        pg->conn = pg->checkpoint_conn = pg->unlogged.reindex_conn = NULL;
-}
-
-/* Connects as the server's own user, whom haven_hba.conf admits without a password. The options override
- * configured defaults that would break haven's queries: a standby rejects serializable transactions, for
- * example. */
-PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size)
-{
-        const struct pg_engine *pg = pg_get_engine(d);
-        char port[16], options[512];
-        const struct pg_connect_option all[] = {{"host", pg->postmaster.socket_dir},
-                                                {"port", port},
-                                                {"user", d->settings.user},
-                                                {"dbname", database},
-                                                {"application_name", "haven"},
-                                                {"options", options},
-                                                {NULL, NULL}};
-
-        text_format(port, sizeof(port), "%u", pg->postmaster.port);
-        text_format(options, sizeof(options),
-                    "-c synchronous_commit=local -c search_path=pg_catalog -c statement_timeout=%d "
-                    "-c default_transaction_read_only=off -c client_min_messages=error "
-                    "-c default_transaction_isolation=read\\ committed -c standard_conforming_strings=on%s%s",
-                    DATA_TIMEOUT_MS, pg->install.version >= 14 ? " -c idle_session_timeout=0" : "",
-                    pg->install.version >= 17 ? " -c transaction_timeout=0" : "");
-        return pg_connect(all, CONNECT_TIMEOUT_MS, why, why_size);
-}
-
-static bool ensure_local_connection(struct data_context *d)
-{
-        struct pg_engine *pg = pg_get_engine(d);
-
-        if (pg->conn != NULL && PQstatus(pg->conn) == CONNECTION_OK &&
-            PQtransactionStatus(pg->conn) == PQTRANS_IDLE)
-                return true;
-        pg_disconnect(d);
-        if (pg->postmaster.socket_dir[0] == '\0') {
-                text_format(pg->query_error, sizeof(pg->query_error),
-                            "the server has not opened its Unix socket yet");
-                return false;
-        }
-        pg->conn = pg_connect_local(d, "postgres", pg->query_error, sizeof(pg->query_error));
-        if (pg->conn == NULL &&
-            strstr(pg->query_error, "\"postgres\"") != NULL) /* The database "postgres" has been dropped. */
-                pg->conn = pg_connect_local(d, "template1", pg->query_error, sizeof(pg->query_error));
-        return pg->conn != NULL;
-}
-
 static bool query_server_state(struct data_context *d)
 {
         static const char sql[] =
@@ -159,14 +103,11 @@ static bool query_server_state(struct data_context *d)
                 "set_config('log_min_duration_statement', '-1', false), set_config('log_duration', 'off', false) "
                 "from (select) one left join pg_stat_wal_receiver w on w.status = 'streaming'";
         struct pg_engine *pg = pg_get_engine(d);
-        auto_pqclear PGresult *r = ensure_local_connection(d) ? pg_select(pg->conn, sql) : NULL;
+        auto_pqclear PGresult *r = pg_poll_server(d, sql);
         struct pg_server_state *s = &pg->state;
 
-        if (r == NULL) {
-                if (pg->conn != NULL)
-                        pg_copy_error_message(pg->conn, pg->query_error, sizeof(pg->query_error));
+        if (r == NULL)
                 return false;
-        }
         if (strcmp(s->reload_time, pg_get_string(r, 0, 11)) != 0)
                 pg->durability_checked = false;
         *s = (struct pg_server_state){.responsive = true,

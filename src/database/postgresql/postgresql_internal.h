@@ -193,7 +193,9 @@ struct pg_engine {
         struct pg_control_data control;
         struct pg_postmaster postmaster;
         struct pg_server_state state;
-        PGconn *conn;            /* Connection to the local server; NULL if there is none. */
+        PGconn *conn;             /* Connection to the local server; NULL if there is none. */
+        uint64_t conn_kept_until; /* Until then, `conn` is not replaced for being slow. */
+        uint32_t conn_patience_ms;
         PGconn *checkpoint_conn; /* Second connection, for a checkpoint that runs in the background. */
         bool checkpoint_verifies_sync;
 
@@ -298,6 +300,12 @@ void pg_set_interrupt_fd(int fd);
 bool pg_is_interrupted(void);
 /* Connects to a server. `options` ends with a NULL name. Returns NULL with a message in `why` on failure. */
 PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size);
+/* The two halves of pg_connect(). pg_finish_connect() frees the connection on failure. */
+PGconn *pg_begin_connect(const struct pg_connect_option *options);
+PGconn *pg_finish_connect(PGconn *conn, uint32_t ms, char *why, size_t why_size);
+bool pg_is_connecting(const PGconn *conn);
+/* Returns false if the attempt has neither succeeded nor failed yet. For a Unix socket, the call can be repeated. */
+bool pg_wait_for_connect(PGconn *conn, uint32_t ms);
 /* Like pg_connect(), and copies the SQLSTATE of an error to `state`; "" if the error has none. */
 PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t ms, char *why,
                               size_t why_size, char state[static 6]);
@@ -308,6 +316,8 @@ PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t 
  * SQLSTATE of an error. */
 PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
                    char state[6]);
+/* Returns the last result of the statement in progress, even an error, or NULL after a timeout. */
+PGresult *pg_wait_for_result(PGconn *conn, uint32_t ms);
 /* Like pg_select(), but returns only whether the statement has succeeded. */
 bool pg_execute(PGconn *conn, const char *sql);
 /* Returns "" for SQL NULL or a missing value. */
@@ -640,14 +650,19 @@ void pg_archive_expand_command(const char *command, const char *name, char *to, 
 
 /* Saves pg->position, pg->replacing and pg->sync_enforced_for in the state file (postgresql.c). */
 void pg_save_engine_state(struct data_context *d);
-void pg_disconnect(struct data_context *d);
-/* Opens a session in a database of the local server. Its commits do not wait for any replica. Returns NULL
- * with a message in `why` on failure. */
-PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size);
 /* Returns true if the running server has no user objects, as after installing the package. On a standby, the
  * function also requires that no user object was ever created, as shown by the next OID of the last
  * checkpoint. */
 bool pg_has_no_user_objects(struct data_context *d);
+
+/* Sessions in the local server (connection.c). Their commits do not wait for any replica. */
+
+/* Runs the first query of an inspection on pg->conn, which it opens if needed. Returns NULL with a message in
+ * pg->query_error on failure. */
+PGresult *pg_poll_server(struct data_context *d, const char *sql);
+void pg_disconnect(struct data_context *d);
+/* Opens a further session. Returns NULL with a message in `why` on failure. */
+PGconn *pg_connect_local(const struct data_context *d, const char *database, char *why, size_t why_size);
 
 /* The hang probe, and the sessions that delay a promotion or a shutdown (sessions.c). */
 

@@ -54,49 +54,66 @@ static void ignore_notice(void *user, const PGresult *result)
 {
 }
 
-static PGconn *connect_to_server(const struct pg_connect_option *options, PGVerbosity verbosity, uint32_t ms,
-                                 char *why, size_t why_size)
+PGconn *pg_begin_connect(const struct pg_connect_option *options)
 {
         const char *names[OPTIONS_MAX + 1] = {0}, *values[OPTIONS_MAX + 1] = {0};
-        PostgresPollingStatusType next = PGRES_POLLING_WRITING;
-        uint64_t until = data_now_ms() + ms;
 
         for (size_t i = 0; i < OPTIONS_MAX && options[i].name != NULL; i++) {
                 names[i] = options[i].name;
                 values[i] = options[i].value;
         }
         PGconn *conn = PQconnectStartParams(names, values, 0);
-        PQsetErrorVerbosity(conn, verbosity);
-        while (conn != NULL && PQstatus(conn) != CONNECTION_BAD && next != PGRES_POLLING_OK &&
-               next != PGRES_POLLING_FAILED) {
-                if (!wait_for_socket(conn, next == PGRES_POLLING_READING ? POLLIN : POLLOUT, until)) {
-                        text_format(why, why_size, "the connection timed out");
-                        PQfinish(conn);
-                        return NULL;
-                }
-                next = PQconnectPoll(conn);
+        PQsetNoticeReceiver(conn, ignore_notice, NULL);
+        return conn;
+}
+
+bool pg_is_connecting(const PGconn *conn)
+{
+        return PQstatus(conn) != CONNECTION_OK && PQstatus(conn) != CONNECTION_BAD;
+}
+
+bool pg_wait_for_connect(PGconn *conn, uint32_t ms)
+{
+        uint64_t until = data_now_ms() + ms;
+        bool writes = PQstatus(conn) == CONNECTION_STARTED || PQstatus(conn) == CONNECTION_MADE;
+
+        while (pg_is_connecting(conn)) {
+                if (!wait_for_socket(conn, writes ? POLLOUT : POLLIN, until))
+                        return false;
+                writes = PQconnectPoll(conn) == PGRES_POLLING_WRITING;
         }
-        if (conn == NULL || PQstatus(conn) != CONNECTION_OK) {
+        return true;
+}
+
+PGconn *pg_finish_connect(PGconn *conn, uint32_t ms, char *why, size_t why_size)
+{
+        if (!pg_wait_for_connect(conn, ms)) {
+                text_format(why, why_size, "the connection timed out");
+                PQfinish(conn);
+                return NULL;
+        }
+        if (PQstatus(conn) != CONNECTION_OK) {
                 pg_copy_error_message(conn, why, why_size);
                 PQfinish(conn);
                 return NULL;
         }
-        PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
-        PQsetNoticeReceiver(conn, ignore_notice, NULL);
         return conn;
 }
 
 PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size)
 {
-        return connect_to_server(options, PQERRORS_DEFAULT, ms, why, why_size);
+        return pg_finish_connect(pg_begin_connect(options), ms, why, why_size);
 }
 
 /* libpq shows the SQLSTATE of a connection error only in the verbose message: "53300: sorry, ...". */
 PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t ms, char *why,
                               size_t why_size, char state[static 6])
 {
-        PGconn *conn = connect_to_server(options, PQERRORS_VERBOSE, ms, why, why_size);
+        PGconn *conn = pg_begin_connect(options);
 
+        PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
+        conn = pg_finish_connect(conn, ms, why, why_size);
+        PQsetErrorVerbosity(conn, PQERRORS_DEFAULT);
         state[0] = '\0';
         if (conn == NULL && strspn(why, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 &&
             strncmp(why + 5, ": ", 2) == 0) {
@@ -106,20 +123,11 @@ PGconn *pg_connect_with_state(const struct pg_connect_option *options, uint32_t 
         return conn;
 }
 
-/* After a timeout, the statement is still in progress and the connection is unusable. The caller notices this
- * through PQtransactionStatus() or the failure of the next call. */
-PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
-                   char state[6])
+PGresult *pg_wait_for_result(PGconn *conn, uint32_t ms)
 {
         uint64_t until = data_now_ms() + ms;
-        PGresult *last = NULL, *next;
+        PGresult *last = NULL;
 
-        if (state != NULL)
-                state[0] = '\0';
-        if (conn == NULL ||
-            (n == PG_SIMPLE_QUERY ? PQsendQuery(conn, sql)
-                                  : PQsendQueryParams(conn, sql, n, NULL, values, NULL, NULL, 0)) != 1)
-                return NULL;
         for (;;) {
                 while (PQisBusy(conn)) {
                         if (!wait_for_socket(conn, POLLIN, until) || PQconsumeInput(conn) != 1) {
@@ -127,12 +135,26 @@ PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char
                                 return NULL;
                         }
                 }
-                next = PQgetResult(conn);
+                PGresult *next = PQgetResult(conn);
                 if (next == NULL)
-                        break;
+                        return last;
                 PQclear(last);
                 last = next;
         }
+}
+
+/* After a timeout, the statement is still in progress and the connection is unusable. The caller notices this
+ * through PQtransactionStatus() or the failure of the next call. */
+PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
+                   char state[6])
+{
+        if (state != NULL)
+                state[0] = '\0';
+        if (conn == NULL || pg_is_connecting(conn) ||
+            (n == PG_SIMPLE_QUERY ? PQsendQuery(conn, sql)
+                                  : PQsendQueryParams(conn, sql, n, NULL, values, NULL, NULL, 0)) != 1)
+                return NULL;
+        PGresult *last = pg_wait_for_result(conn, ms);
         ExecStatusType status = PQresultStatus(last);
         if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK)
                 return last;

@@ -25,6 +25,7 @@
 #include <string.h>
 
 /* A replica counts as unresponsive after this time without a reply. Replicas normally reply every second. */
+#define CONNECT_POLL_MS           10
 #define REPLY_TIMEOUT_MS          2500
 #define SHUTDOWN_REPLY_TIMEOUT_MS 1600
 #define SYNC_SLOTS_CHECK_MS       500
@@ -131,13 +132,22 @@ void pg_sync_names_build(const struct data_context *d, uint64_t nodes, char *to,
         } while (!all_priorities_differ(d, nodes, to, before));
 }
 
+static void send_checkpoint_when_connected(struct pg_engine *pg, uint32_t ms)
+{
+        if (pg_wait_for_connect(pg->checkpoint_conn, ms) &&
+            PQsendQuery(pg->checkpoint_conn, "checkpoint") != 1) {
+                PQfinish(pg->checkpoint_conn);
+                pg->checkpoint_conn = NULL;
+        }
+}
+
 /* The checkpoint is requested on a new connection, which is opened after haven has seen the reload take
  * effect. The postmaster both forwards the reload signal and accepts connections, so it has signaled the
  * checkpointer by the time it accepts this connection. */
 void pg_start_checkpoint(struct data_context *d, bool proves)
 {
         struct pg_engine *pg = pg_get_engine(d);
-        char port[16], why[DATA_TEXT_SIZE];
+        char port[16];
         const struct pg_connect_option options[] = {
                 {"host", pg->postmaster.socket_dir}, {"port", port},
                 {"user", d->settings.user},          {"dbname", PQdb(pg->conn)},
@@ -146,12 +156,9 @@ void pg_start_checkpoint(struct data_context *d, bool proves)
         if (pg->checkpoint_conn != NULL)
                 return;
         text_format(port, sizeof(port), "%u", pg->postmaster.port);
-        pg->checkpoint_conn = pg_connect(options, DATA_TIMEOUT_MS, why, sizeof(why));
+        pg->checkpoint_conn = pg_begin_connect(options);
         pg->checkpoint_verifies_sync = proves;
-        if (pg->checkpoint_conn != NULL && PQsendQuery(pg->checkpoint_conn, "checkpoint") != 1) {
-                PQfinish(pg->checkpoint_conn);
-                pg->checkpoint_conn = NULL;
-        }
+        send_checkpoint_when_connected(pg, DATA_TIMEOUT_MS);
 }
 
 static void poll_checkpoint(struct data_context *d)
@@ -160,6 +167,10 @@ static void poll_checkpoint(struct data_context *d)
 
         if (pg->checkpoint_conn == NULL)
                 return;
+        if (pg_is_connecting(pg->checkpoint_conn)) {
+                send_checkpoint_when_connected(pg, CONNECT_POLL_MS);
+                return;
+        }
         if (PQconsumeInput(pg->checkpoint_conn) == 1 && PQisBusy(pg->checkpoint_conn))
                 return;
         auto_pqclear PGresult *result = PQgetResult(pg->checkpoint_conn);

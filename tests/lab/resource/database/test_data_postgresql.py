@@ -221,6 +221,24 @@ def test_existing_data_can_be_chosen_while_its_server_starts(group):
         assert alpha.until("is starting", role="starting")["data"] == "found"
 
 
+def test_server_with_slow_session_starts_gets_a_synchronous_replica(group):
+    """An overloaded server needs that long, and each abandoned session would add to its load."""
+    g = group("alpha", "beta")
+    alpha, beta = g.nodes.values()
+    as_postgres(PROGRAMS + "/initdb", "-D", alpha.data, "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C.UTF-8")
+    by_hand(alpha, "start")
+    alpha.ask("create database shop")
+    by_hand(alpha, "stop")
+    with open(os.path.join(alpha.data, "postgresql.conf"), "a") as f:
+        f.write("port = %d\npre_auth_delay = 1\n" % alpha.port)
+    g.start()
+    alpha.until("is found", data="found")
+    g.give(alpha, "chosen")
+    alpha.until("leads", role="leader", epoch=g.epoch, data="marked")
+    g.join(beta)
+    assert alpha.seen["waits"] == ["beta"]
+
+
 def test_existing_server_is_taken_over(group):
     """One that runs since before haven, with a database of its own, starts again once, and keeps what is its."""
     g = group("alpha", "beta")

@@ -19,9 +19,17 @@ static struct data_context d = {
         .settings = {.node = {{.name = "alpha"}, {.name = "beta"}, {.name = "Gamma.x"}}}};
 
 /* What these files call of the others, and this test does not. */
-PGconn *pg_connect(const struct pg_connect_option *options, uint32_t ms, char *why, size_t why_size)
+PGconn *pg_begin_connect(const struct pg_connect_option *options)
 {
         return NULL;
+}
+bool pg_is_connecting(const PGconn *conn)
+{
+        return false;
+}
+bool pg_wait_for_connect(PGconn *conn, uint32_t ms)
+{
+        return true;
 }
 PGresult *pg_query(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values,
                    char state[6])
