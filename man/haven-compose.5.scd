@@ -51,6 +51,9 @@ restarts a container.
 haven restarts a container that exits with an error, or whose health check passed and now fails. Five seconds after your own last command
 on a container, haven starts those that are stopped or missing. The group's checks cause no restart meanwhile.
 
+If a check of the group fails, haven first runs the containers' health checks, and restarts only the containers that fail or take more than
+10 s. If there are none, it restarts the project.
+
 If a container has kept exiting for 30 s, or stays unhealthy after its restart, haven restarts the project once, and then moves the group
 once. If the container still fails, the others keep running, and health reports *compose-service-failing*.
 
@@ -67,13 +70,14 @@ Data
 
 Files
 	The compose files, _.env_, the files that they name, secrets, configs, read-only mounts, and mounts of single files. They are compared
-	and copied like the paths of *same*. A change of a single file that a container makes is therefore not replicated.
+	and copied like the paths of *same*, so a change by a container needs *haven copy* too.
 
 Ignored
 	Sockets, devices, network file systems, and what belongs to the machine, such as _/etc/localtime_, _/proc_, _/run_ and _/tmp_.
 
 An anonymous volume, a writable directory that contains the compose file, and a read-only mount that exceeds the limits of *same* are
-neither data nor files. If any of these, or data that nothing replicates, contains a file, health reports *state-not-replicated*, and
+neither data nor files. Neither is a single writable file that is an SQLite database, or is open for writing and not named _\*.log_; mount
+its directory instead. If any of these, or data that nothing replicates, contains a file, health reports *state-not-replicated*, and
 *no other node takes over*. To allow that anyway, add the problem to the cluster's *accept* setting, as in "state-not-replicated
 cache:/data".
 

@@ -206,6 +206,26 @@ def unlisted_service(pair):
     pair.wait_healthy()
 
 
+def single_files(pair):
+    """Only the configuration file is no state. The database is not open, and the journal is no database."""
+    active = pair.active()
+    active.sh("cd /srv/shop; cp compose.yaml /root/; printf 'SQLite format 3\\0' >shop.db; echo a >journal; echo a >settings")
+    service = """services:
+  files: {image: localhost:5000/app, command: sh -c 'exec sleep 1000 >>/journal', stop_signal: SIGKILL,
+          volumes: [./shop.db:/shop.db, ./journal:/journal, ./settings:/settings]}
+"""
+    active.write("/srv/shop/compose.yaml", active.sh("cat /root/compose.yaml").stdout.replace("services:\n", service))
+    pair.compose(active, "up -d")
+
+    def unreplicated():
+        return sorted(each["object"] for each in pair.ask("health")["problems"] if each["code"] == "state-not-replicated")
+
+    wait_for(lambda: unreplicated() == ["path /srv/shop/journal", "path /srv/shop/shop.db"], PATIENCE, unreplicated, 1)
+    active.sh("cp /root/compose.yaml /srv/shop/")
+    pair.compose(active, "up -d --remove-orphans")
+    pair.wait_healthy()
+
+
 def new_image(pair):
     active, standby = pair.active(), pair.standby()
     with pair.undisturbed(active):
@@ -246,7 +266,7 @@ def removal(pair):
     assert restart_policies(pair.standby()) == ["no"] * len(restart_policies(pair.standby()))
 
 
-HABITS = [commands, docker_upgrade, failed_containers, new_image, unlisted_service, older_image_needs_an_operator,
+HABITS = [commands, docker_upgrade, failed_containers, new_image, unlisted_service, single_files, older_image_needs_an_operator,
           container_that_keeps_failing, removal]
 
 

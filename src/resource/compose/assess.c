@@ -7,9 +7,11 @@
 #include "base/path.h"
 #include "base/text.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
 #include <linux/openat2.h>
+#include <signal.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -101,6 +103,22 @@ static bool has_files(const char *path)
         return nftw(path, is_content, OPEN_DIRECTORIES_MAX, FTW_PHYS | FTW_MOUNT) > 0;
 }
 
+/* Most single files that containers mount are configuration. The kernel refuses a read lease for a file that is open for
+ * writing. An SQLite database is often open only during a request. */
+static bool is_data_file(const char *path)
+{
+        static const char magic[] = "SQLite format 3";
+        auto_close int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+        char head[sizeof(magic)];
+
+        if (fd == -1 || text_ends_with(path, ".log"))
+                return false;
+        if (read(fd, head, sizeof(head)) == sizeof(head) && memcmp(head, magic, sizeof(magic)) == 0)
+                return true;
+        /* A writer that arrives during the lease causes this signal, which is ignored by default. */
+        return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_RDLCK) == -1 && errno == EAGAIN;
+}
+
 /* Returns "" for a volume whose data is not on this machine. */
 static const char *find_source(const struct watcher *w, const json_t *mount)
 {
@@ -122,6 +140,8 @@ static void add_state(const struct watcher *w, const json_t *container, json_t *
                 enum compose_path_kind kind = compose_classify_path(
                         w->project, find_source(w, mount),
                         is_storage(mount) || json_has_string(mount, "Type", "volume"), path);
+                if (kind == COMPOSE_PATH_SAME && is_storage(mount) && is_data_file(path))
+                        kind = COMPOSE_PATH_OTHER;
                 if (kind < COMPOSE_PATH_DATA || (needs_files && !has_files(path)))
                         continue;
                 json_object_set_new(state,

@@ -36,6 +36,8 @@ struct watcher {
                 int pidfd, output;
                 json_t *services; /* Those that it repairs; NULL for the start of the project. */
         } up;
+        json_int_t examination; /* The last one that has ended. */
+        bool is_examining;
         enum compose_phase phase;
         instant ready_since;
         char text[COMPOSE_ERROR_SIZE], event[COMPOSE_ERROR_SIZE];
@@ -65,6 +67,11 @@ bool repair_step(struct watcher *w);
 bool repair_is_stable(const struct watcher *w);
 /* Records that the container was asked to stop, so that its exit is neither a crash nor the end of its work. */
 void repair_note_stop(struct watcher *w, const char *id);
+
+/* examination.c */
+enum examination_result { EXAMINATION_PENDING, EXAMINATION_NO_FAULT, EXAMINATION_FAULT };
+/* Runs the container's health check once for each `number`, without waiting for it. A fault is returned only once. */
+enum examination_result examination_step(const json_t *container, json_t *notes, json_int_t number);
 
 /* assess.c */
 /* Returns the service's entry in the command's record, or NULL. */

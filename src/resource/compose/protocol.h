@@ -8,12 +8,14 @@
  *            time or, in the mode KILL, any container that had processes
  *
  * `haven-compose watch NAME CACHE FILE...` uses the engine and Compose.
- *   command  {run, is_passive, is_managed, is_current, keeps_containers, services, recheck}; `run` is 0 unless the project is to run
- *            here, and changes with each start; `services` is that part of the record; `is_current` means that this node
- *            need not match it, and `keeps_containers` that it describes this node's containers
- *   report   {run, phase, text, is_stable, services, state, unlisted, paths, unusable, differs, lacks, event}; `state` is
- *            {NAME: true} of the mounts that have files; `paths` is the result of compose_list_paths(), and is missing while
- *            that is unknown; `lacks` means that `differs` or `unusable` prevents a start */
+ *   command  {run, is_passive, is_managed, is_current, keeps_containers, services, recheck, examination}; `run` is 0 unless
+ *            the project is to run here, and changes with each start; `services` is that part of the record; `is_current`
+ *            means that this node need not match it, and `keeps_containers` that it describes this node's containers; a new
+ *            `examination` number asks for the containers' health checks
+ *   report   {run, phase, text, is_stable, services, state, unlisted, paths, unusable, differs, lacks, event, examination};
+ *            `state` is {NAME: true} of the mounts that have files; `paths` is the result of compose_list_paths(), and is
+ *            missing while that is unknown; `lacks` means that `differs` or `unusable` prevents a start; `examination` is
+ *            the last one that has ended, if any */
 #pragma once
 
 #define COMPOSE_MESSAGE_SIZE 65536

@@ -183,7 +183,8 @@ void repair_reset(struct watcher *w)
         w->memory = json_object();
         w->entries = json_object();
         w->run = json_get_integer(w->command, "run");
-        w->has_begun = false;
+        w->examination = json_get_integer(w->command, "examination");
+        w->has_begun = w->is_examining = false;
         w->phase = COMPOSE_WAITING;
         w->ready_since = INSTANT_NEVER;
         w->quiet_at = INSTANT_LONG_AGO;
@@ -319,6 +320,16 @@ static void judge_unhealthy(struct survey *s, const json_t *container, json_t *n
         restart_container(s, container, "restart", "fails its health check");
 }
 
+static bool fails_examination(struct watcher *w, const json_t *container, json_t *notes)
+{
+        json_int_t number = json_get_integer(w->command, "examination");
+        enum examination_result result =
+                number == w->examination ? EXAMINATION_NO_FAULT : examination_step(container, notes, number);
+
+        w->is_examining |= result == EXAMINATION_PENDING;
+        return result == EXAMINATION_FAULT;
+}
+
 static void judge_running(struct survey *s, const json_t *container, json_t *notes)
 {
         const char *health = json_get_string(json_object_get(container_state(container), "Health"), "Status"),
@@ -326,7 +337,8 @@ static void judge_running(struct survey *s, const json_t *container, json_t *not
 
         if (is_being_stopped(container, notes, s->now)) {
                 raise_phase(s->w, COMPOSE_WAITING, "service %s is being stopped outside haven", service);
-        } else if (strcmp(health, "unhealthy") == 0) {
+        } else if (strcmp(health, "unhealthy") == 0 ||
+                   (strcmp(health, "healthy") == 0 && fails_examination(s->w, container, notes))) {
                 judge_unhealthy(s, container, notes);
         } else if (assess_has_stale_mount(container)) {
                 raise_phase(s->w, rate_failures(notes, s->now),
@@ -479,6 +491,7 @@ bool repair_step(struct watcher *w)
         if (before >= COMPOSE_START_FAILED && !json_get_bool(w->command, "is_passive"))
                 return false;
         w->phase = COMPOSE_READY;
+        w->is_examining = false;
         if (w->engine_error[0])
                 judge_without_engine(w, before);
         else if (!w->has_begun)
@@ -487,6 +500,8 @@ bool repair_step(struct watcher *w)
                 raise_phase(w, COMPOSE_WAITING, "waiting for 'docker compose up'");
         else
                 has_acted = judge_project(w);
+        if (!w->is_examining)
+                w->examination = json_get_integer(w->command, "examination");
         if (w->phase == COMPOSE_READY)
                 w->text[0] = '\0';
         w->ready_since =

@@ -170,6 +170,8 @@ static void send_report(struct watcher *w, const struct schedule *s, enum compos
                                    json_string_sanitized(w->text), "is_stable", repair_is_stable(w), "event",
                                    json_string_sanitized(w->event));
 
+        if (w->examination)
+                json_object_set_new(report, "examination", json_integer(w->examination));
         json_object_update(report, s->assessment);
         helper_send_report(&w->last_report, report);
         w->event[0] = '\0';
@@ -225,8 +227,8 @@ void watcher_main(const char *name, const char *cache, char *const *files)
                                          {.fd = w.up.pidfd, .events = POLLIN}};
                 (void)poll(ready, ARRAY_SIZE(ready), wait_ms);
                 take_step(&w, &s);
-                wait_ms = instant_reached(instant_now(), s.refresh_at) ? 0
-                          : w.run && w.phase != COMPOSE_READY          ? BUSY_TICK_MS
-                                                                       : TICK_MS;
+                wait_ms = instant_reached(instant_now(), s.refresh_at)            ? 0
+                          : w.run && (w.phase != COMPOSE_READY || w.is_examining) ? BUSY_TICK_MS
+                                                                                  : TICK_MS;
         }
 }

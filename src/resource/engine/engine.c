@@ -564,6 +564,19 @@ bool engine_restart_explains_failure(const struct engine *e, int group, instant 
         return false;
 }
 
+bool engine_examine(struct engine *e, int group, instant failing_since)
+{
+        const struct resource_group *g = engine_group(e, group);
+        bool is_busy = false;
+
+        for (size_t i = 0; i < g->count; i++) {
+                struct resource *r = g->resource[i];
+                if (r->state == RESOURCE_STARTED && !r->maintenance && r->ops->examine)
+                        is_busy |= r->ops->examine(r, failing_since);
+        }
+        return is_busy;
+}
+
 bool engine_lacks_usable_data(const struct engine *e, int group)
 {
         const struct resource_group *g = engine_group(e, group);

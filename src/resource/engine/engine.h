@@ -237,6 +237,8 @@ bool engine_has_misaddressed_replies(const struct engine *e, int group, uint16_t
 /* Returns whether an administrator's restart of a resource explains why a check has not passed since `passed_at`.
  * After the restart, the resource has its start timeout to become ready. */
 bool engine_restart_explains_failure(const struct engine *e, int group, instant passed_at);
+/* Lets the group's resources search for the cause of a failing check, and returns true until all have finished. */
+bool engine_examine(struct engine *e, int group, instant failing_since);
 /* Begins to check whether another host answers for the group's virtual IPs (the duplicate address probe).
  * Call this function when the group might soon be started here with `probe`, so that the start does not have
  * to wait for the check. */

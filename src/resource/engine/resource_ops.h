@@ -161,6 +161,9 @@ struct resource_ops {
          * still be running, and probe() or stop() will be called before any start. Called repeatedly. May be
          * NULL. */
         void (*set_ready)(struct resource *r, bool ready, bool held);
+        /* A check of the group has failed since `failing_since`. Returns true while the started resource searches
+         * for a part of itself that it can restart alone (V11). Called after each failure. May be NULL. */
+        bool (*examine)(struct resource *r, instant failing_since);
         /* Undoes whatever the resource has set up on this node in advance of a start, because the resource is
          * being removed or havend is shutting down. destroy() is called afterward. May be NULL. */
         void (*teardown)(struct resource *r);

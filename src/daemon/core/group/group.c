@@ -373,7 +373,7 @@ static void on_check_down(struct core *core, int group, uint8_t check_bit, const
 }
 
 /* Returns why a check that is down needs no remedy yet, or NULL. */
-static const char *find_excuse(const struct core *core, int group, const struct config_check *check,
+static const char *find_excuse(struct core *core, int group, const struct config_check *check,
                                const struct check_result *result)
 {
         const struct cluster_group *g = &core->settings->group[group];
@@ -390,6 +390,10 @@ static const char *find_excuse(const struct core *core, int group, const struct 
         for (uint64_t left = 1ULL << group | g->with | g->with_everywhere | g->after; left; left &= left - 1)
                 if (engine_restart_explains_failure(core->engine, __builtin_ctzll(left), passed_at))
                         return "haven waits, because a service was restarted outside of haven";
+        if (!check->report_only && !check->everywhere &&
+            !core_check_in_startup_grace(core, group, (int)(check - core->config->group[group].check)) &&
+            engine_examine(core->engine, group, result->failing_since))
+                return "haven first runs the health checks of the containers";
         return NULL;
 }
 

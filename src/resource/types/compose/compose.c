@@ -14,6 +14,7 @@
 #define KILL_TIMEOUT      span_s(20)
 #define KILL_TIME         span_s(2)
 #define STRAY_REPORT_TIME span_s(10)
+#define EXAMINATION_TIME  span_s(30)
 
 static void compose_update(struct compose_resource *c);
 
@@ -188,12 +189,12 @@ static void command_helpers(struct compose_resource *c)
                 c->remedy = record.node[0] ? (enum compose_remedy)record.remedy : REMEDY_NONE;
         }
         command_helper(&c->watcher,
-                       json_pack("{s:I, s:b, s:b, s:b, s:b, s:s, s:I}", "run", c->run, "keeps_containers",
-                                 compose_has_last_run_here(r, &record), "is_passive",
+                       json_pack("{s:I, s:b, s:b, s:b, s:b, s:s, s:I, s:I}", "run", c->run,
+                                 "keeps_containers", compose_has_last_run_here(r, &record), "is_passive",
                                  mode == GUARD_FREEZE || (r->maintenance && r->state != RESOURCE_STARTING),
                                  "is_managed", is_managed(r, &record), "is_current",
                                  compose_is_current(r, &record), "services", record.services, "recheck",
-                                 (json_int_t)c->recheck_generation));
+                                 (json_int_t)c->recheck_generation, "examination", c->examination));
 }
 
 /* --- Results --- */
@@ -453,6 +454,19 @@ static void compose_set_ready(struct resource *r, bool ready, bool held)
         as_compose(r)->is_elsewhere = !held;
 }
 
+static bool compose_examine(struct resource *r, instant failing_since)
+{
+        struct compose_resource *c = as_compose(r);
+
+        if (instant_before(c->examination_began, failing_since)) {
+                c->examination_began = instant_now();
+                c->examination++;
+                loop_timer_set_soon(c->timer);
+        }
+        return json_get_integer(c->watcher.report, "examination") != c->examination &&
+               instant_before(instant_now(), instant_add(c->examination_began, EXAMINATION_TIME));
+}
+
 static bool is_configured(const struct resource *r)
 {
         const struct config *c = r->context->setup.config;
@@ -511,6 +525,7 @@ const struct resource_ops resource_ops_compose = {
         .on_lease_expired = compose_freeze,
         .on_timeout = compose_on_timeout,
         .set_ready = compose_set_ready,
+        .examine = compose_examine,
         .teardown = compose_teardown,
         .status_detail = compose_status_detail,
         .report_problems = compose_report_problems,

@@ -47,6 +47,8 @@ struct compose_resource {
         enum compose_remedy remedy;
         instant unready_since; /* INSTANT_NEVER while the started project is ready. */
         instant last_stray;
+        json_int_t examination;
+        instant examination_began;
 };
 
 /* --- record.c --- */

@@ -137,7 +137,7 @@ static void raise_unreplicated_state(const struct compose_resource *c, const str
                 p->confirmed = true;
                 problem_set_remedy(
                         p, "%s; if the data may be lost, add \"%s %s\" to the cluster's 'accept' setting",
-                        name[0] == '/' ? "add a volume or a mirror for it"
+                        name[0] == '/' ? "add a volume or a mirror for its directory"
                                        : "move the data to a named volume",
                         p->code, name);
         }
