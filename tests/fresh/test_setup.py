@@ -23,15 +23,6 @@ def begin(site, command=pairing.COMMAND, typed=None):
     return pairing.Session(site.web1, {"web2": site.web2, "witness": site.witness}, command, typed)
 
 
-def begin_with_slow_timing(site, options):
-    """A UserModeMachine has no real-time priority, and needs the timing of docs/disturbances.md. Returns the plan too."""
-    plan = site.web1.sh("haven setup web2 --witness --print " + pairing.ANSWERS + options).stdout
-    plan = plan.replace("cluster web { }", "cluster web { heartbeat = 1s  dead = 10s  accept = {node-paused-repeatedly} }")
-    print(plan)
-    site.web1.write("plan.conf", plan)
-    return begin(site, "haven setup web2 --yes --config plan.conf"), plan
-
-
 def restart_time(site):
     start = now()
     site.restart()
@@ -72,9 +63,8 @@ def test_three_commands_make_a_pair(debian, application, kind):
     post.start()
     own_restart, before, start = restart_time(site), site.web1.sh(STATE).stdout, now()
 
-    session, plan = begin_with_slow_timing(site, MAIL) if kind else (begin(site, pairing.COMMAND + MAIL), None)
-    done = session.finish()
-    proposal = plan or done.stdout
+    done = begin(site, pairing.COMMAND + MAIL).finish()
+    proposal = done.stdout
     outage = site.outage(start)
     print("the set-up: an outage of %.1f s; the application's own restart takes %.1f s" % (outage, own_restart))
     print(site.web1.sh("haven events -n 100", check=False).stdout)

@@ -134,4 +134,5 @@ class UserModeMachine(VirtualMachine):
         return ["taskset", "-c", cpus[self.number % len(cpus)], "env", "TMPDIR=" + self.directory, "LD_PRELOAD=" + tool("xstate.so"),
                 "linux.uml", "mem=%dM" % self.memory, "ubd0=disk",
                 "root=/dev/ubda", "ro", "init=/boot/init", "con=null", "con0=null,fd:1", "ssl=null", "uml_dir=" + self.directory,
+                "cgroup_disable=cpu",  # Unlike Debian's, this kernel has RT_GROUP_SCHED, which denies havend its real-time priority.
                 "vec0:transport=tap,ifname=guest,depth=64,gro=1,mac=" + self.mac(self.net)]

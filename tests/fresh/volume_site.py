@@ -13,8 +13,7 @@ from guest.rows import Rows  # noqa: E402
 
 AVAILABLE = ["bind9", "bind9-dnsutils", "isc-dhcp-server", "redis-server"]
 CONFIG = "/etc/haven/haven.conf"
-# docs/disturbances.md gives this timing for machines that are paused for seconds, as these are on a busy computer.
-CLUSTER = """cluster shop { heartbeat = 1s  dead = 10s  accept = {node-paused-repeatedly} }
+CLUSTER = """cluster shop { }
 node web1 { address = {192.168.0.1} }
 node web2 { address = {192.168.0.2} }
 arbiter witness { address = {192.168.0.9} }
