@@ -4,6 +4,7 @@ import os
 import signal
 
 from lab import now, sleep
+from lab.clock import wall
 
 from .workloads import BACKEND_PORTS, Nginx, Process, Service
 
@@ -551,6 +552,7 @@ class Apply(Command):
     def file(self, name, text):
         with open(os.path.join(self.site.shared, name), "w", encoding="utf-8") as f:
             f.write(text)
+        os.utime(f.name, (wall(), wall()))  # haven takes a file that is older than another node's change for an outdated one.
         return f.name
 
     def words(self):

@@ -28,6 +28,11 @@ def now():
     return SIMULATED.now() if SIMULATED else time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
+def wall():
+    """The time of the machines' wall clock."""
+    return now() + SIMULATED.wall_offset if SIMULATED else time.time()
+
+
 def from_wall(seconds):
     """Converts a time of the machines' wall clock, such as that of an event, to the lab's clock."""
     return round(seconds - (SIMULATED.wall_offset if SIMULATED else time.time() - now()), 6)
