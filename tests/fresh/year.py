@@ -141,10 +141,12 @@ event("upgrade-haven", harmless=True)(lambda shop: upgrade(shop, ["haven"]))
 
 @event("backup", harmless=True)
 def back_up(shop):
+    """During a restore, WordPress can add rows to a table that has just been created. Those must not conflict with the dump."""
     shop.backup_began = now()
     for node in shop.nodes():
         node.sh("""rm -f /var/backups/shop.*; $(command -v haven >/dev/null && echo haven run shop --) sh -ec '
-            mariadb-dump --single-transaction shop >/var/backups/shop.sql; tar -cf /var/backups/shop.tar -C /var/www/shop wp-content'""",
+            mariadb-dump --single-transaction --replace shop >/var/backups/shop.sql
+            tar -cf /var/backups/shop.tar -C /var/www/shop wp-content'""",
                 check=node is shop.active())
     for node in shop.standbys():
         node.sh("test ! -e /var/backups/shop.tar")
