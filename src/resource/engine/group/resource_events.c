@@ -2,6 +2,7 @@
  * leads to a restart on this node; group.c then runs the steps. */
 #include "resource/engine/group/group_internal.h"
 
+#include "base/path.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -32,7 +33,10 @@ static void on_resource_eligible(struct resource_group *g, const struct resource
                 return;
         }
         group_report_info(g, r->config.kind, message);
-        group_send_report(g, ENGINE_INELIGIBLE, other->ineligible_message);
+        group_send_report(g, ENGINE_INELIGIBLE,
+                          other->ineligible_message[0] ? other->ineligible_message
+                                                       : PATH_FORMAT("%s %s has not been examined yet",
+                                                                     other->ops->name, other->config.name));
 }
 
 bool group_is_less_preferred(const struct resource_group *g)
