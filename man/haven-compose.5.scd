@@ -57,6 +57,8 @@ If a check of the group fails, haven first runs the containers' health checks, a
 If a container has kept exiting for 30 s, or stays unhealthy after its restart, haven restarts the project once, and then moves the group
 once. If the container still fails, the others keep running, and health reports *compose-service-failing*.
 
+After a restart of the engine, haven at once starts the containers that their restart policies would have started.
+
 An engine that hangs or is stopped causes no action while the containers run and the group's checks pass. Otherwise the group moves after a
 minute. The engine is also the containers' name server, so give the group a check.
 

@@ -166,8 +166,11 @@ def commands(pair):
 def docker_upgrade(pair):
     active = pair.active()
     pair.debian.publish_updates("docker.io")
+    migration = "docker ps -aq -f label=com.docker.compose.service=migrate | xargs docker inspect -f '{{.State.StartedAt}}'"
+    before = active.sh(migration).stdout
     with pair.undisturbed(active):
         active.sh("apt-get update -q; apt-get upgrade -y -q; systemctl restart docker")
+    assert active.sh(migration).stdout == before, "the containers return as Docker would start them, without Compose"
 
 
 def failed_containers(pair):
@@ -211,7 +214,7 @@ def single_files(pair):
     active = pair.active()
     active.sh("cd /srv/shop; cp compose.yaml /root/; printf 'SQLite format 3\\0' >shop.db; echo a >journal; echo a >settings")
     service = """services:
-  files: {image: localhost:5000/app, command: sh -c 'exec sleep 1000 >>/journal', stop_signal: SIGKILL,
+  files: {image: localhost:5000/app, command: /bin/sh -c 'exec sleep 1000 >>/journal', stop_signal: SIGKILL,
           volumes: [./shop.db:/shop.db, ./journal:/journal, ./settings:/settings]}
 """
     active.write("/srv/shop/compose.yaml", active.sh("cat /root/compose.yaml").stdout.replace("services:\n", service))

@@ -27,10 +27,11 @@ struct watcher {
         /* The members below belong to one run. */
         json_int_t run;
         bool has_begun;
-        bool has_old_containers; /* Compose has yet to replace those from an earlier stay on this node. */
-        json_t *expected;        /* {SERVICE: true} */
-        json_t *memory;          /* {SERVICE or ID: notes of repair.c} */
-        json_t *entries;         /* {SERVICE: its entry in the record} */
+        bool has_engine_restarted; /* since the containers were last judged */
+        bool has_old_containers;   /* Compose has yet to replace those from an earlier stay on this node. */
+        json_t *expected;          /* {SERVICE: true} */
+        json_t *memory;            /* {SERVICE or ID: notes of repair.c} */
+        json_t *entries;           /* {SERVICE: its entry in the record} */
         struct {
                 pid_t pid; /* 0 unless `compose up` is running. */
                 int pidfd, output;

@@ -184,7 +184,7 @@ void repair_reset(struct watcher *w)
         w->entries = json_object();
         w->run = json_get_integer(w->command, "run");
         w->examination = json_get_integer(w->command, "examination");
-        w->has_begun = w->is_examining = false;
+        w->has_begun = w->has_engine_restarted = w->is_examining = false;
         w->phase = COMPOSE_WAITING;
         w->ready_since = INSTANT_NEVER;
         w->quiet_at = INSTANT_LONG_AGO;
@@ -376,14 +376,20 @@ static void judge_stopped(struct survey *s, const json_t *container, json_t *not
         const char *service = container_service(container);
         const json_t *definition = json_object_get(json_object_get(s->w->project, "services"), service);
         json_int_t status = json_get_integer(container_state(container), "ExitCode");
+        bool always_runs = TEXT_IS_ONE_OF(json_get_string(definition, "restart"), "always", "unless-stopped");
         char why[64];
 
+        /* The engine would have done this at its start, without waiting for any dependency. */
+        if (s->w->has_engine_restarted && always_runs && !json_get_bool(s->w->command, "is_passive")) {
+                raise_phase(s->w, COMPOSE_WAITING, "starting the containers, because Docker has restarted");
+                restart_container(s, container, "start", NULL);
+                return;
+        }
         if (is_being_stopped(container, notes, s->now))
                 json_object_set_new(notes, "was_stopped", json_true());
         bool has_exited = !json_get_bool(notes, "was_stopped") &&
                           json_has_string(container_state(container), "Status", "exited");
-        if (has_exited && status == 0 &&
-            !TEXT_IS_ONE_OF(json_get_string(definition, "restart"), "always", "unless-stopped"))
+        if (has_exited && status == 0 && !always_runs)
                 return;
         if (!has_exited && !s->w->file_error[0]) {
                 judge_absent(s, service);
@@ -458,6 +464,7 @@ static bool judge_project(struct watcher *w)
                 if (json_object_get(w->expected, name))
                         judge_service(&s, name);
         }
+        w->has_engine_restarted = false;
         if (json_object_size(absent) > 0 && !w->up.pid) {
                 text_format(w->event, sizeof(w->event), "service %s%s is not running; starting it",
                             json_object_iter_key(json_object_iter(absent)),

@@ -109,6 +109,7 @@ static void subscribe(struct watcher *w, struct schedule *s)
         s->used = 0;
         s->events = docker_open_download("GET /events", DOCKER_TIMEOUT, w->engine_error);
         s->assess_at = INSTANT_LONG_AGO;
+        w->has_engine_restarted = s->events != -1 && w->has_begun;
         for (size_t i = 0; s->events != -1 && i < json_array_size(w->containers); i++)
                 if (container_is_running(json_array_get(w->containers, i)))
                         repair_note_stop(w, json_get_string(json_array_get(w->containers, i), "Id"));
