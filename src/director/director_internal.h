@@ -63,8 +63,9 @@ struct director_ipvs {
         int sync_error[2];      /* last error of each sync daemon, indexed by enum sync_role */
         struct ipvs_sync *sync; /* NULL without a sync interface */
         bool has_served, is_handing_over;
-        bool has_connections; /* A whole replay has arrived, and nothing has been missed since. */
-        uint32_t parts;       /* of the running replay, if there was no gap */
+        bool has_connections;         /* A whole replay has arrived, and nothing has been missed since. */
+        uint32_t parts;               /* of the running replay, if there was no gap */
+        struct ipvs_replies *replies; /* NULL until it is needed */
 
         /* persistence.c */
         struct lb_table idle; /* the servers of persistent services that had weight 0 at the last review */
@@ -188,6 +189,7 @@ void director_report_changes(const struct director *d, const struct lb_change_li
 
 /* ipvs/sync.c. A failed director_begin_sync() can be repeated. A handover sends the connections that the kernel
  * discards when its master daemon stops, and calls director_reschedule() when it has cleared `is_handing_over`. */
+void director_note_table_change(struct director *d);
 void director_begin_sync(struct director *d);
 void director_end_sync(struct ipvs_sync *s);
 void director_hand_connections_over(struct director *d);
@@ -198,6 +200,12 @@ void director_restart_sync_daemons(struct director *d);
  * second function applies the current step to a standby's desired table. */
 void director_step_forgetting(struct director *d);
 void director_omit_forgotten_servers(const struct director *d, struct lb_table *t);
+
+/* ipvs/replies.c. director_count_replies() sets `unanswered` in a table that has just been read, before that table
+ * replaces `last_read`. The second function applies only to the servers of firewall marks. */
+void director_count_replies(struct director *d, struct lb_table *t);
+bool director_has_unanswered_handshakes(const struct director *d, const struct ip *server);
+void director_free_replies(struct ipvs_replies *r);
 
 /* Assigns a unique ID to each check of the plan. Returns an array sorted by ID that the caller frees, or NULL
  * if out of memory. */

@@ -44,6 +44,7 @@ struct real_server {
         bool local; /* An old kernel reported the server as local, which hides its real `forward` method. */
         uint32_t active, inactive, persistent;
         uint64_t unanswered; /* connections since the last read at which the server had sent packets */
+        bool has_replied;    /* since the previous read */
         struct traffic_counters traffic;
 };
 

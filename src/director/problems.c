@@ -119,7 +119,7 @@ static bool lacks_replies(const struct director *d, const struct plan_service *p
 
         r = s ? lb_service_find_server(s, &r->ip, r->port) : NULL;
         return r && r->forward == FORWARD_MASQ && r->weight > 0 && r->unanswered > 1 &&
-               s->key.protocol == IPPROTO_TCP;
+               (s->key.mark ? director_has_unanswered_handshakes(d, &r->ip) : s->key.protocol == IPPROTO_TCP);
 }
 
 /* Raises a problem for each failed server of the service. A server that belongs to several services is listed

@@ -1,5 +1,6 @@
 """docs/load-balancing.md and the examples with IPVS, as their clients see them. Only the failure timeout is that of a guest."""
 import json
+import os
 import re
 import signal
 
@@ -66,6 +67,15 @@ def wait_known(site, guest, with_clients=True):
 
     other = site.guests[guest is site.guests[0]]
     wait_for(lambda: entries(other) <= entries(guest), 30, lambda: "%s knows %s" % (guest.name, entries(other) - entries(guest)))
+
+
+def wait_weighted(c, name):
+    """When a server gets its weight back, the standby requests the server's connections anew."""
+    def weights():
+        [director] = json.loads(c[name].haven("lvs", "--json").stdout)["directors"]
+        return [server["state"] == "up" and server.get("weight") for service in director["services"] for server in service["servers"]]
+
+    wait_for(lambda: all(weights()), 60, weights)
 
 
 def test_connections_survive_power_cuts_failbacks_and_switchovers(keep):
@@ -192,6 +202,19 @@ def test_persistent_clients_stay_with_the_server_to_which_a_drain_has_sent_them(
         assert site.call("verify", 60) == {"downloads alive": 10, "sessions alive": 10}
 
 
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_directors_synchronize_with_the_previous_release(keep):
+    with Site(keep=keep) as site:
+        c = site.start_haven(guide_config(), timing=SLOW, programs={"web1": os.environ["HAVEN_EARLIER_BUILD"] + "/bin/havend"})
+        c.wait_group("front", "web1")
+        site.wait_served("one", "two")
+        for number, target in enumerate(("web2", "web1"), 1):
+            site.call("open", 10 * number, 10 * number)
+            c.order("move", "front", target)
+            assert site.call("verify", 60) == {"downloads alive": 10 * number, "sessions alive": 10 * number}
+        wait_cleared(c, "director-not-synchronized")
+
+
 def test_passive_ftp_continues_after_a_power_cut_and_the_failback(keep):
     with Site(keep=keep) as site:
         for name, machine in site.servers.items():
@@ -207,7 +230,8 @@ def test_passive_ftp_continues_after_a_power_cut_and_the_failback(keep):
             "tc filter add dev eth0 ingress protocol ip flower ip_proto tcp dst_ip %s dst_port %s action skbedit mark %s\n"
             % (address, port, mark) for port in ports.split(", ")), SLOW)
         c.wait_group("front", "web1")
-        wait_for(lambda: c["web1"].haven("lvs").stdout.count("2 of 2 servers up") == 2, 60, lambda: c["web1"].haven("lvs").stdout)
+        for name in c.nodes:
+            wait_weighted(c, name)
         client = site.client.start("ftp", "python3", "-c", FTP_CLIENT, site.address, pipe=True)
         names = client.stdout.readline().split()
         assert set(names) == {"one", "two"}, client.output()
@@ -219,6 +243,14 @@ def test_passive_ftp_continues_after_a_power_cut_and_the_failback(keep):
             names.reverse()
             assert client.stdout.readline().split() == names, client.output()
         assert site.client.run("curl", "-sSm20", "--noproxy", "*", "ftp://%s/name" % site.address).stdout.strip() in site.servers
+
+        def reported():
+            site.client.run("curl", "-sm1", "--noproxy", "*", "ftp://%s/" % site.address, check=False)
+            return problems(c["web1"].status(), "real-server-no-replies")
+
+        for machine in site.servers.values():
+            machine.run("ip", "route", "replace", "default", "via", machine.address["eth1"])
+        wait_for(reported, 90, "a server of the mark is reported")
 
 
 def answers_during(site, action, *then):
@@ -255,6 +287,7 @@ def test_director_conf(keep):
         assert answers_during(site, lambda: c.order("drain", "192.168.0.12"), "one") <= {"one", "two"}
         c.order("undrain", "192.168.0.12")
 
+        wait_weighted(c, "beta")
         wait_known(site, site.guests[1], with_clients=False)
         c.power_cut("alpha")
         c.wait_group("lb", "beta")
@@ -271,9 +304,12 @@ def test_director_conf(keep):
         for machine in one, two:
             c.order("undrain", machine.address["eth1"])
         assert set(site.call("visit")) == {"sorry"}
+        site.call("close")
+        site.call("open", 3, 0)
         assert answers_during(site, lambda: two.run("rm", "/run/sick"), "two") <= {"two", "sorry"}
         for weight in 1, 2:
             wait_for(lambda w=weight: servers_of(c, "beta")[1]["weight"] == w, 45, "slow start reaches weight %d" % weight)
+        assert site.call("verify", 30) == {"downloads reset": 3}
 
 
 def test_two_directors_that_serve_conf(keep):
@@ -289,18 +325,17 @@ def test_two_directors_that_serve_conf(keep):
             site.wait_served("alpha", "beta")
             assert site.call("verify", 60) == {"downloads alive": 20, "sessions alive": 20}
         assert [s["state"] for s in servers_of(c, "beta")] == ["up", "up"]
+        site.call("close")
 
         for leave, come_back in (("drain", "10.0.0.1"), ("undrain", "10.0.0.1")), (("standby", "alpha"), ("online", "alpha")):
             assert answers_during(site, lambda words=leave: c.order(*words), "beta") <= {"alpha", "beta"}
             c.order(*come_back)
             site.wait_served("alpha", "beta")
 
-        site.call("verify", 10)
-        site.call("open", 0, 60)
+        site.call("open", 20, 20)
         wait_known(site, site.guests[0])
         c.power_cut("beta")
         c.wait_group("lb", "alpha")
         site.wait_served("alpha")
-        assert set(site.call("verify", 30, "alpha")) == {"sessions alive"}
-        # The failed server's downloads send nothing, so no reset reaches them (docs/known-faults.md).
-        assert [key for key in site.call("verify", 10, "beta") if key.startswith("sessions")] == ["sessions reset"]
+        assert set(site.call("verify", 30, "alpha")) == {"downloads alive", "sessions alive"}
+        assert set(site.call("verify", 30, "beta")) == {"downloads reset", "sessions reset"}

@@ -228,26 +228,13 @@ static void report_table_restored(struct director *d)
         d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE, text);
 }
 
-static void count_unanswered_connections(struct virtual_service *s, const struct lb_table *last)
-{
-        const struct virtual_service *before = lb_table_find_service(last, &s->key);
-
-        for (size_t i = 0; before && i < s->count; i++) {
-                struct real_server *r = &s->server[i];
-                const struct real_server *was = lb_service_find_server(before, &r->ip, r->port);
-                if (was && r->traffic.packets_out == was->traffic.packets_out &&
-                    r->traffic.connections >= was->traffic.connections)
-                        r->unanswered = was->unanswered + r->traffic.connections - was->traffic.connections;
-        }
-}
-
 /* Records a successful update of the kernel's table. The desired table becomes the cached table `d->actual`.
  * If this task has read the kernel's table, that copy is kept in `d->ipvs.last_read`, because it has the
  * traffic counters. */
 static void update_cached_table(struct director *d)
 {
         d->error_text[0] = '\0';
-        d->ipvs.has_changed = true;
+        director_note_table_change(d);
         d->plan_changed = false;
         d->ipvs.cache_valid = true;
         if (d->ipvs.uses_cache) {
@@ -256,8 +243,7 @@ static void update_cached_table(struct director *d)
                         d->verify_due = INSTANT_LONG_AGO;
         } else {
                 d->verify_due = instant_add(d->now, TABLE_VERIFY_INTERVAL);
-                for (size_t i = 0; i < d->actual.count; i++)
-                        count_unanswered_connections(&d->actual.service[i], &d->ipvs.last_read);
+                director_count_replies(d, &d->actual);
                 lb_table_free(&d->ipvs.last_read);
                 d->ipvs.last_read = d->actual;
                 d->counters_read_at = d->now;
@@ -526,7 +512,8 @@ static void finish_batch(struct director *d, struct update_batch *batch, bool ma
                 director_report_changes(d, &batch->changes);
         request_replay_for_added_servers(d, &batch->changes);
         director_note_removals(d, &batch->changes);
-        d->ipvs.has_changed |= batch->count > 0;
+        if (batch->count > 0)
+                director_note_table_change(d);
         for (size_t i = 0; i < batch->count; i++) {
                 lb_service_free_servers(made ? batch->service[i].actual : &batch->service[i].wanted);
                 if (made)
@@ -623,6 +610,7 @@ static void free_backend(struct director *d)
 {
         if (d->ipvs.sync)
                 director_end_sync(d->ipvs.sync);
+        director_free_replies(d->ipvs.replies);
         ipvs_close(&d->ipvs.kernel);
         lb_table_free(&d->ipvs.idle);
         lb_table_free(&d->ipvs.forgotten);

@@ -22,6 +22,7 @@
 #define TRAILER_SIZE    20
 #define ENTRY_SIZE(ip)  (24 + 3 * (ip))
 #define BEACON_INTERVAL span_ms(500) /* Also limits the replay of a stop, during which no node serves. */
+#define FORGET_INTERVAL span_ms(100) /* The kernel drops the entries of a removed server in the background. */
 #define SILENCE_LIMIT   span_s(2)
 #define SWITCHOVER_WAIT span_s(30)
 
@@ -29,7 +30,7 @@ enum { FROM_ACTIVE = 1, WANTS_REPLAY = 2, LAST_PART = 4, HAS_STOPPED = 8 };
 
 struct ipvs_sync {
         struct director *d;
-        struct loop_timer *timer;
+        struct loop_timer *timer, *forget_timer;
         struct loop_watch *watch;
         struct worker_thread *worker;
         int fd;
@@ -193,6 +194,31 @@ static bool wants_replay(const struct ipvs_sync *s)
         return !s->d->active && !s->d->ipvs.has_connections && instant_before(instant_now(), s->active_until);
 }
 
+static bool can_use_replay(const struct ipvs_sync *s)
+{
+        return wants_replay(s) && s->d->ipvs.forget_steps == 0;
+}
+
+/* A failover would reset the forgotten connections, so the steps and the replay follow each other quickly. */
+static void on_forget_timer(void *user)
+{
+        struct ipvs_sync *s = user;
+
+        director_step_forgetting(s->d);
+        if (s->d->ipvs.forget_steps)
+                loop_timer_set(s->forget_timer, FORGET_INTERVAL);
+        else if (s->d->task == TASK_NONE && can_use_replay(s))
+                send_beacon(s, WANTS_REPLAY);
+}
+
+void director_note_table_change(struct director *d)
+{
+        d->ipvs.has_changed = true;
+        if (d->ipvs.sync && !d->active)
+                loop_timer_set(d->ipvs.sync->forget_timer,
+                               d->ipvs.forget_steps ? FORGET_INTERVAL : SPAN_ZERO);
+}
+
 static bool must_wait(const struct ipvs_sync *s)
 {
         const struct director_ipvs *v = &s->d->ipvs;
@@ -211,7 +237,7 @@ struct wait director_awaits_connections(struct director *d)
                 d->ipvs.is_switchover_due = true;
                 s->switchover_until = instant_add(instant_now(), SWITCHOVER_WAIT);
                 if (d->ipvs.forget_steps == 0)
-                        director_step_forgetting(d);
+                        on_forget_timer(s);
         }
         s->is_awaited = must_wait(s);
         return s->is_awaited ? (struct wait){s->wait_until, "the director has received the open connections"}
@@ -315,10 +341,11 @@ static void on_timer(void *user)
 
         follow_interface(s);
         end_handover(s);
-        director_step_forgetting(d);
-        if (d->active)
+        if (d->active) {
+                director_step_forgetting(d);
                 s->switchover_until = INSTANT_LONG_AGO;
-        send_beacon(s, d->active ? FROM_ACTIVE : wants_replay(s) ? WANTS_REPLAY : 0);
+        }
+        send_beacon(s, d->active ? FROM_ACTIVE : can_use_replay(s) ? WANTS_REPLAY : 0);
         if (s->is_awaited && !must_wait(s)) {
                 s->is_awaited = false;
                 d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE,
@@ -348,8 +375,11 @@ void director_begin_sync(struct director *d)
                                 .id = d->setup.sync.id,
                                 .token = d->setup.sync_token,
                                 .group = {AF_INET, htons(8848), {htonl(0xe0000051) /* 224.0.0.81 */}}};
-        if (!(s->timer = loop_timer_new(d->setup.loop, on_timer, s)) || worker_new(&work, &s->worker) < 0) {
+        s->timer = loop_timer_new(d->setup.loop, on_timer, s);
+        s->forget_timer = loop_timer_new(d->setup.loop, on_forget_timer, s);
+        if (!s->timer || !s->forget_timer || worker_new(&work, &s->worker) < 0) {
                 loop_timer_free(s->timer);
+                loop_timer_free(s->forget_timer);
                 free(s);
                 return;
         }
@@ -361,6 +391,7 @@ void director_end_sync(struct ipvs_sync *s)
 {
         s->canceled = true;
         loop_timer_free(s->timer);
+        loop_timer_free(s->forget_timer);
         loop_watch_free(s->watch);
         worker_abandon(s->worker, release);
 }

@@ -9,7 +9,7 @@ import shlex
 import subprocess
 
 from lab import wait_for
-from lab.haven import Cluster, Node, haven_program, havend_program
+from lab.haven import Cluster, Node, haven_program
 from lab.tools import run
 
 SOCKET = "/run/haven/haven.sock"
@@ -28,7 +28,7 @@ class GuestNode(Node):
     def start(self):
         self.machine.run("mkdir -p /run/haven")
         self.machine.serve("havend", "%s -c %s -n %s -f --run-dir /run/haven --state-dir %s" % (
-            havend_program(), self.cluster.config_path(self.name), self.name, self.state_dir))
+            self.program, self.cluster.config_path(self.name), self.name, self.state_dir))
         self.started = self.machine.boots
 
     def stop(self, timeout=90):

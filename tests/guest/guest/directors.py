@@ -68,13 +68,15 @@ class Site:
         finally:
             self.lab.close()
 
-    def start_haven(self, text, prepare="", timing=None):
-        """`prepare` is a script for each boot. `timing` replaces the cluster's profile."""
+    def start_haven(self, text, prepare="", timing=None, programs=None):
+        """`prepare` is a script for each boot. `timing` replaces the cluster's profile. `programs` has another havend for some nodes."""
         self.cluster = c = GuestCluster(self.lab, self.guests, lambda g: g.run("sysctl -qw net.ipv4.ip_forward=1\n" + prepare),
                                         nets=["eth0"], arbiter="none", groups=[])
         text = re.sub(r"key += \S+", "", text)
         settings = "  ".join("%s = %s" % pair for pair in timing.items()) if timing else "profile = auto"
         c.reconfigure(text.replace("profile = auto", "key = %s  %s" % (c.key_path, settings)))
+        for name, program in (programs or {}).items():
+            c[name].program = program
         c.start()
         return c
 

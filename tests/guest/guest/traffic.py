@@ -89,6 +89,11 @@ class Client:
             c.receiving = asyncio.create_task(c.receive())
             self.connections["downloads"].append(c)
 
+    async def close(self):
+        for some in self.connections.values():
+            while some:
+                some.pop().writer.transport.abort()
+
     async def request(self, source, keep=False, seconds=20):
         """Returns the server's name, or that of the error."""
         try:
