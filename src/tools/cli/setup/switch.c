@@ -48,8 +48,9 @@ static bool start_groups(const struct handover *h)
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)
                 good = !has_database(c) || !is_in_maintenance(v, g) || stop_services(g);
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)
-                good = cli_command(h->args->socket, json_pack("{s:s, s:b, s:s}", "command", "maintenance",
-                                                              "on", false, "group", g->name)) == CLI_OK;
+                good = cli_command(h->args->socket,
+                                   json_pack("{s:s, s:b, s:s, s:s}", "command", "maintenance", "on", false,
+                                             "group", g->name, "who", cli_user_name())) == CLI_OK;
         return good;
 }
 
