@@ -112,7 +112,7 @@ class Office:
         self.wait_copied("gw2")
 
     def survive(self):
-        """The connections survive the switchover, a power cut, and a move back to the rebooted router."""
+        """The connections survive the switchover, a power cut while the provider answers no ping, and a move back."""
         self.wait_active("gw2")
         self.open_connection()
         self.wait_copied("gw1")
@@ -120,6 +120,8 @@ class Office:
         # At the next boot, conntrackd is slower than havend.
         self.router["gw2"].sh("cd /etc/systemd/system; mkdir conntrackd.service.d\n"
                               "printf '[Service]\\nExecStartPre=sleep 1.5\\n' >conntrackd.service.d/slow.conf; sync -f .")
+        run("ip", "netns", "exec", self.lab.room, "nft", "table ip provider { chain input { type filter hook input priority 0; "
+            "ip daddr 203.0.113.254 icmp type echo-request drop; }; }")
         self.lab.power_cut(machine)
         self.wait_active("gw1")
         self.open_connection()
@@ -131,6 +133,22 @@ class Office:
         self.router["gw1"].sh("haven health --timeout 1m; haven move router gw2")
         self.wait_active("gw2")
         self.wait_traffic()
+        self.mistype()
+
+    def mistype(self):
+        """Health reports a wrong peer address on the standby and on the active router."""
+        def is_reported():
+            return "does not acknowledge connections" in self.router["gw2"].sh("haven health", check=False).stdout
+
+        for router in self.router.values():
+            assert not is_reported()
+            router.sh("sed -i.good 's/Destination_Address .*/Destination_Address 10.0.0.9/' /etc/conntrackd/conntrackd.conf\n"
+                      "systemctl restart conntrackd")
+            self.open_connection()
+            wait_for(is_reported, 90, "the wrong address is reported", 2)
+            router.sh("mv /etc/conntrackd/conntrackd.conf.good /etc/conntrackd/conntrackd.conf; systemctl restart conntrackd")
+            wait_for(lambda: not is_reported(), 60, "the problem has cleared", 2)
+        self.wait_active("gw2")
 
     def guests(self):
         def route(name):
