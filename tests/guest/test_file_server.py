@@ -59,7 +59,7 @@ class Client:
         guest.wait()
         guest.run("mkdir -p /home /office; cat >/run/writer.py <<'END'\n%sEND" % WRITER)
         (_, commands), = blocks("Connect the clients")
-        guest.run("set -e\n" + commands.replace("client# ", "") + "grep -q old /home/old; grep -q old /office/old", timeout=120)
+        guest.run("set -e\n" + commands + "grep -q old /home/old; grep -q old /office/old", timeout=120)
         # With another minor version, this mount is a second client of the server. It stays idle.
         guest.run("mkdir /idle; mount -t nfs4 -o vers=4.1 %s:%s/home /idle; cat /idle/old" % (file_server.ADDRESS, FILES))
         for name, (mode, path) in WRITERS.items():

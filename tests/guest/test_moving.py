@@ -3,7 +3,7 @@ the time. MOVING=1 plays all of it (two minutes, for heartbeat's scripts are slo
 an ldirectord that no heartbeat has started. In the document
 
     ```file     # both: PATH, or `# both: added to PATH`, and what stands in it
-    ```sh       alpha#, beta# or both# COMMAND: each must end well; both: the standby first
+    ```sh       # on alpha|beta|both, and commands: each must end well; both: the standby first
     ```look     likewise, asked again until it does
     ```undo     the way back before the address has moved
     ```back     the way back"""
@@ -17,6 +17,7 @@ import pytest
 from guest.ipvs_farm import HELD
 from guest.migration import PAGE
 from lab import now, wait_for
+from lab.guides import commands
 from lab.haven import haven_program, havend_program
 from lab.tools import ROOT, run
 
@@ -152,8 +153,7 @@ class Pair:
             self.write(name, path.removeprefix("added to "), self.translate("\n".join(step.body[1:]) + "\n"), path.startswith("added"))
 
     def commands(self, step):
-        for line in step.body:
-            where, command = line.split("# ", 1)
+        for where, command in commands(step.body):
             for name in self.hosts(where):
                 yield name, self.translate(command)
 

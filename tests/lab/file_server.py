@@ -6,6 +6,7 @@ import shutil
 import subprocess
 
 from lab import wait_for
+from lab.guides import commands
 from lab.server import UNITS, Servers
 from lab.switch import Switch
 from lab.tools import ROOT, run
@@ -41,10 +42,9 @@ def follow(c, steps):
         lines = body.splitlines()
         if kind == "file":
             where, added, path = re.fullmatch(r"# (\w+)(?::|(, added to)) (\S+)", head).groups()
-            lines = ["%s# printf %%s %s %s%s" % (where, shlex.quote(text), ">>" if added else ">", path)]
+            lines = ["# on " + where, "printf %%s %s %s%s" % (shlex.quote(text), ">>" if added else ">", path)]
             c.text += text if added else ""
-        for line in lines:
-            where, command = line.split("# ", 1)
+        for where, command in commands(lines):
             for name in c.nodes if where == "both" else [where]:
                 c[name].sh(command)
 

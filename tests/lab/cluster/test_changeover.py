@@ -2,7 +2,7 @@
 under a client that asks all the time. In the pages
 
     ```import   the conversion of the configuration, which the commands of docs/migrating.md follow
-    ```sh       web1#, web2# or both# COMMAND: each must end well; both: the standby first
+    ```sh       # on web1|web2|both, and commands: each must end well; both: the standby first
     ```back     the way back
 
 heartbeat and Pacemaker take minutes: MOVING=1 plays them too."""
@@ -13,6 +13,7 @@ import shutil
 import pytest
 
 from lab import now, start_echo, wait_for
+from lab.guides import commands
 from lab.tools import ROOT, run
 from lab.units import unit_of_debian
 
@@ -100,10 +101,9 @@ class Page:
             self.blocks = re.findall(r"^```(\w+)\n(.*?)^```$", f.read(), re.MULTILINE | re.DOTALL)
 
     def play(self, kind):
-        lines = [line for k, body in self.blocks if k == kind for line in body.splitlines() if "# " in line]
+        lines = [line for k, body in self.blocks if k == kind for line in body.splitlines()]
         assert lines, "%s has nothing to type for '%s'" % (self.name, kind)
-        for line in lines:
-            where, command = line.split("# ", 1)
+        for where, command in commands(lines):
             for word, real in self.here.items():
                 command = command.replace(word, real)
             for host in HOSTS[where]:

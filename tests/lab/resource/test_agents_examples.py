@@ -11,6 +11,7 @@ import pytest
 
 from lab import wait_for
 from lab.configs import take
+from lab.guides import commands
 from lab.tools import ROOT, run
 from lab.units import unit_of_debian
 from ocf_agents import needs_agents
@@ -73,8 +74,7 @@ def play(c, text):
             c.guard.add(ADDRESS)
             c.configure("alpha", c.text + body.split("\n", 1)[1])
             continue
-        for line in body.splitlines():
-            where, command = line.split("# ", 1)
+        for where, command in commands(body.splitlines()):
             for node in c.nodes.values() if where == "both" else [c[where]]:
                 node.sh(command)
 

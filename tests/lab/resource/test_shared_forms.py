@@ -16,6 +16,7 @@ import pytest
 
 from database_tutorial import GENERATOR, install_postgresql
 from lab import SerialCable, wait_for
+from lab.guides import commands
 from lab.haven import NAMES, haven_program
 from lab.rtnl import socket_in
 from lab.switch import Switch
@@ -179,8 +180,7 @@ class Form:
                 for server in self.c.server.values():
                     with open(server.root + head.split()[-1], "a", encoding="utf-8") as f:
                         f.write(text)
-            for line in body.splitlines() if kind in ("sh", "look") else ():
-                where, command = line.split("# ", 1)
+            for where, command in commands(body.splitlines()) if kind in ("sh", "look") else ():
                 for name in self.c.nodes if where == "both" else [where]:
                     if command in stand_ins:
                         stand_ins[command]()
