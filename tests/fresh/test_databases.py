@@ -9,7 +9,9 @@ import pytest
 import databases
 import unit_stops
 from lab import now, wait_for
+from lab.tools import run
 from lab.watched import quiet_for
+from root import RELEASE
 
 ADDRESS = "192.168.0.111"
 AVAILABLE = ["mariadb-backup", "mariadb-server", "postgresql"]
@@ -179,6 +181,18 @@ def add_single_server(site, debian):
     return single, databases.Writer(site.writer.machine, engine.name, "192.168.0.3", interval=0.02, clients=2, **engine.client)
 
 
+def steady_start_time(site, single):
+    """Without a certificate, MariaDB 11.4 and later search for a new RSA key at each start, which takes a random time of up to seconds."""
+    if site.engine.name != "mariadb" or RELEASE == "bookworm":
+        return
+    pem = run("sh", "-c", "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=db -keyout - 2>/dev/null")
+    for node in single, *site.in_turn():
+        node.write("/etc/mysql/server.pem", pem)
+        node.write("/etc/mysql/conf.d/certificate.cnf", "[mysqld]\nssl_cert = /etc/mysql/server.pem\nssl_key = /etc/mysql/server.pem\n")
+        node.sh("systemctl restart mariadb", timeout=300)
+        site.wait_redundant()
+
+
 def count_refusals(node, engine):
     return len(re.findall("canceled the restart.*no_such_option", node.sh("journalctl -u " + engine.unit).stdout))
 
@@ -215,6 +229,7 @@ def observe(site, node, writer, command, is_invalid):
 def test_commands_behave_as_on_one_server(site, debian):
     engine, files, faults = site.engine, site.data_files(), []
     single, single_writer = add_single_server(site, debian)
+    steady_start_time(site, single)
     for configuration in "valid", "invalid", "slow":
         for node in single, *site.in_turn():
             node.sh("systemctl enable " + engine.umbrella)  # as on the single server
