@@ -163,10 +163,8 @@ static void test_move_survives_stop(struct scenario_context *s)
 }
 
 /* The target loses its network while the move waits for the end of maintenance. */
-static void test_stalled_move_ends(struct scenario_context *s)
+static void stall_move_to_gamma(struct scenario_context *s)
 {
-        bool is_brief = s->seed % 2;
-
         scenario_issue_command(s, COMMAND_MAINTENANCE_ON, 0, NODE_NONE, SPAN_ZERO);
         scenario_run_for(s, span_s(1));
         scenario_move_group(s, 0, GAMMA);
@@ -174,6 +172,13 @@ static void test_stalled_move_ends(struct scenario_context *s)
         world_set_prerequisite_missing(s->w, GAMMA, 0, true);
         scenario_run_for(s, span_s(1));
         scenario_issue_command(s, COMMAND_MAINTENANCE_OFF, 0, NODE_NONE, SPAN_ZERO);
+}
+
+static void test_stalled_move_ends(struct scenario_context *s)
+{
+        bool is_brief = s->seed % 2;
+
+        stall_move_to_gamma(s);
         scenario_run_for(s, span_s(is_brief ? 5 : 62));
         world_set_prerequisite_missing(s->w, GAMMA, 0, false);
         scenario_run_for(s, span_s(2));
@@ -189,13 +194,7 @@ static void test_failed_move_restores_earlier_one(struct scenario_context *s)
                 world_set_service_faults(s->w, GAMMA, (struct service_faults){.broken_groups = 1});
                 scenario_move_group(s, 0, GAMMA);
         } else if (s->seed % 3 == 1) {
-                scenario_issue_command(s, COMMAND_MAINTENANCE_ON, 0, NODE_NONE, SPAN_ZERO);
-                scenario_run_for(s, span_s(1));
-                scenario_move_group(s, 0, GAMMA);
-                scenario_run_for(s, span_s(1));
-                world_set_prerequisite_missing(s->w, GAMMA, 0, true);
-                scenario_run_for(s, span_s(1));
-                scenario_issue_command(s, COMMAND_MAINTENANCE_OFF, 0, NODE_NONE, SPAN_ZERO);
+                stall_move_to_gamma(s);
         } else { /* This move succeeds, so the first one has ended. */
                 scenario_move_group(s, 0, GAMMA);
                 scenario_run_for(s, span_s(2));
