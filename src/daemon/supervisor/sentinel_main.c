@@ -5,8 +5,8 @@
  *
  * The program runs in a unit of its own until the supervisor exits. It does what haven-core would have done: it
  * suspends the programs when the lease has expired, and ends them after their `freeze-timeout`. If haven-core wakes
- * before that, the programs continue, and haven-core decides. Signals are used because the freezer belongs to
- * haven-core.
+ * before that, the programs continue once their group is valid here again. Otherwise another node may be running them,
+ * so haven-core first gets time to freeze or kill them. Signals are used because the freezer belongs to haven-core.
  *
  * Time is counted in ticks of this process, so a pause of the whole machine counts for nothing. systemd's watchdog
  * could not tell such a pause from a hang. */
@@ -17,6 +17,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/system/cgroup_tree.h"
 #include "base/text.h"
 #include "resource/engine/sentinel.h"
@@ -34,6 +35,7 @@
 #define TICKS_PER_SECOND  10
 #define SLEEP_MAX_MS      2000
 #define SUSPENSION_TICKS  3
+#define RESUMPTION_TICKS  20
 #define END_DELAY_MIN_S   5 /* haven-core stops a group in order, and so gets a chance even without freezing. */
 #define SYSTEMCTL_TIMEOUT span_s(5)
 
@@ -46,7 +48,9 @@ struct program {
 struct sentinel {
         char prefix[32];
         instant deadline;
-        long ticks; /* For how long havend has been hanging. */
+        struct status_file status;
+        long ticks;           /* For how long havend has been hanging. */
+        int resumption_ticks; /* Counts down after a hang with suspended programs. */
 };
 
 static void for_each_program(const struct sentinel *s,
@@ -65,9 +69,25 @@ static void for_each_program(const struct sentinel *s,
         }
 }
 
+/* The name of the program's file continues with ".GROUP.RESOURCE". */
+static bool is_group_running(const struct sentinel *s, const struct program *p)
+{
+        const struct status_file_group_list *list = &s->status.list[s->status.serial % 2];
+
+        for (uint32_t i = 0; i < list->count && i < STATUS_FILE_GROUPS_MAX; i++)
+                if (text_starts_with(strchrnul(p->file, '.'),
+                                     PATH_FORMAT(".%.*s.", HAVEN_NAME_SIZE, list->group[i].name)))
+                        return list->group[i].state == HAVEN_ACTIVE || list->group[i].state == HAVEN_STARTING;
+        return false;
+}
+
+/* A program that cannot be frozen must run to be stopped. */
 static void resume_program(const struct sentinel *s, const struct program *p)
 {
-        cgroup_tree_signal(p->cgroup, SIGCONT);
+        bool has_lease = instant_now().us < s->status.until_us;
+
+        if (s->resumption_ticks == 0 || (has_lease && (p->timeout_s == 0 || is_group_running(s, p))))
+                cgroup_tree_signal(p->cgroup, SIGCONT);
 }
 
 static void forget_program(const struct sentinel *s, const struct program *p)
@@ -109,23 +129,34 @@ static void on_hang(struct sentinel *s)
 
 static void on_hang_over(struct sentinel *s)
 {
-        if (s->ticks >= SUSPENSION_TICKS) {
-                for_each_program(s, resume_program);
-                log_info("the groups' programs are no longer suspended");
-        }
+        if (s->ticks >= SUSPENSION_TICKS)
+                s->resumption_ticks = RESUMPTION_TICKS;
         s->ticks = 0;
+        if (s->resumption_ticks == 0)
+                return;
+        if (--s->resumption_ticks == 0)
+                log_info("the groups' programs are no longer suspended");
+        for_each_program(s, resume_program);
 }
 
-/* Returns the time at which the lease has expired and haven-core is overdue. */
-static instant read_deadline(void)
+/* Reads the status file, and returns the time at which the lease has expired and haven-core is overdue. */
+static instant read_deadline(struct status_file *file)
 {
-        struct status_file file;
-
-        if (file_read_at(STATUS_FILE_NAME, &file, offsetof(struct status_file, cgroup_root), 0) != 0 ||
-            file.magic != STATUS_FILE_MAGIC)
+        if (file_read_at(STATUS_FILE_NAME, file, sizeof(*file), 0) != 0 || file->magic != STATUS_FILE_MAGIC) {
+                file->until_us = 0;
                 return INSTANT_NEVER;
-        instant wakeup = instant_sub((instant){file.awake_until_us}, span_s(STATUS_FILE_KEEPALIVE_MARGIN_S));
-        return instant_max(wakeup, (instant){file.until_us});
+        }
+        instant wakeup = instant_sub((instant){file->awake_until_us}, span_s(STATUS_FILE_KEEPALIVE_MARGIN_S));
+        return instant_max(wakeup, (instant){file->until_us});
+}
+
+/* The next havend needs a moment to stop the programs. */
+static void finish_resumption(struct sentinel *s)
+{
+        for (on_hang_over(s); s->resumption_ticks > 0; on_hang_over(s)) {
+                (void)poll(NULL, 0, TICK_MS);
+                (void)read_deadline(&s->status);
+        }
 }
 
 /* After an upgrade, continues as the installed program, so that needrestart finds no outdated process. */
@@ -156,16 +187,18 @@ int main(int argc, char **argv)
         struct pollfd ends[] = {{.fd = signalfd(-1, &signals, SFD_CLOEXEC), .events = POLLIN},
                                 {.fd = (int)syscall(SYS_pidfd_open, supervisor, 0), .events = POLLIN}};
         while (poll(ends, ARRAY_SIZE(ends), sleep_ms) <= 0 && kill(supervisor, 0) == 0) {
-                instant deadline = read_deadline();
+                instant deadline = read_deadline(&s.status);
                 span left = span_between(instant_now(), deadline);
                 /* A haven-core that is merely late keeps advancing the deadline. */
                 (left.us <= 0 && deadline.us == s.deadline.us ? on_hang : on_hang_over)(&s);
                 s.deadline = deadline;
-                if (left.us > 0)
+                if (left.us > 0 && s.resumption_ticks == 0)
                         follow_upgrade(argv);
-                sleep_ms = (int)span_to_ms(span_min(span_max(left, span_ms(TICK_MS)), span_ms(SLEEP_MAX_MS)));
+                sleep_ms = s.resumption_ticks > 0 ? TICK_MS
+                                                  : (int)span_to_ms(span_min(span_max(left, span_ms(TICK_MS)),
+                                                                             span_ms(SLEEP_MAX_MS)));
         }
-        on_hang_over(&s);
+        finish_resumption(&s);
         if (!ends[0].revents)
                 for_each_program(&s, forget_program);
         return 0;

@@ -1,7 +1,8 @@
 """If all of havend hangs, haven-sentinel silences the programs that clients can reach without a virtual IP."""
+import os
 import signal
 
-from lab import wait_for
+from lab import now, wait_for
 from lab.events import told
 from lab.haven import process_text
 from lab.pauses import lasts
@@ -48,6 +49,29 @@ def test_programs_of_a_hung_havend_fall_silent_and_end(lab, servers):
     assert answers()
     alpha.stop()
     wait_for(lambda: not alpha.machine.pids("haven-sentinel"), 10, "the sentinel has exited")
+
+
+def test_programs_stay_silent_while_havend_wakes_after_a_failover(servers):
+    """haven-core asks systemd to freeze the unit, so a suspended systemd stands for any delay of the freezing."""
+    c = servers(arbiter="ping", groups=[GROUP % ("alpha, beta", "")])
+    alpha = c["alpha"]
+    c.guard.accept_blocked()
+    c.start()
+    c.move_when_fit("web", "alpha")
+    wait_sentinel(alpha)
+    hung = [alpha.pid("supervisor"), alpha.pid("core")]
+    alpha.machine.kill(hung, signal.SIGSTOP)
+    c.wait_group("web", "beta", names=["beta"])
+    wait_for(lambda: states(alpha, "nginx") == {"T"}, 5, "nginx is suspended")
+    os.kill(alpha.machine.init_pid, signal.SIGSTOP)
+    try:
+        woken = now()
+        alpha.machine.kill(hung, signal.SIGCONT)
+        wait_for(lambda: states(alpha, "nginx") != {"T"}, 30, "the suspension has ended")
+        assert not states(alpha, "nginx") or now() - woken > 1.5
+    finally:
+        os.kill(alpha.machine.init_pid, signal.SIGCONT)
+    wait_for(lambda: not states(alpha, "nginx"), 30, "nginx has been stopped")
 
 
 def test_short_hang_and_long_pause_restart_nothing(servers):
