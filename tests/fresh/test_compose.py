@@ -372,6 +372,7 @@ def test_guide_and_power_cuts_with_a_volume(debian):
              "the single server works", 1)
     with pair.guarded():
         guide.follow(set_up)
+        assert [event for event in pair.events(pair.web1) if "must not run on this node" in event["text"]] == []
         pair.wait_served(pair.web1)
         pair.wait_healthy()
         cut_power_repeatedly(pair, POWER_CUTS)

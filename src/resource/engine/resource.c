@@ -4,6 +4,7 @@
 
 #include "base/child/environment.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "resource/agent/agent.h"
 #include "resource/engine/exec/cgroup.h"
@@ -238,11 +239,19 @@ const char *resource_state_path(const struct resource *r, const char *kind, char
         return path;
 }
 
+/* A volume and a compose project can have the name of any other resource of their group. */
+static const char *format_seen_path(const struct resource *r, char path[static PATH_MAX])
+{
+        bool shares_name = r->config.kind == RESOURCE_VOLUME || r->config.kind == RESOURCE_COMPOSE;
+
+        return resource_state_path(r, shares_name ? PATH_FORMAT("seen-%s", r->ops->name) : "seen", path);
+}
+
 bool resource_was_seen_running(const struct resource *r)
 {
         char path[PATH_MAX];
 
-        return r->seen_running || access(resource_state_path(r, "seen", path), F_OK) == 0;
+        return r->seen_running || access(format_seen_path(r, path), F_OK) == 0;
 }
 
 void resource_set_seen_running(struct resource *r, bool seen)
@@ -250,10 +259,9 @@ void resource_set_seen_running(struct resource *r, bool seen)
         char path[PATH_MAX];
 
         if (!seen) {
-                unlink(resource_state_path(r, "seen", path));
+                unlink(format_seen_path(r, path));
         } else if (!r->seen_running) {
-                int fd = open(resource_state_path(r, "seen", path),
-                              O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+                int fd = open(format_seen_path(r, path), O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
                 if (fd == -1)
                         log_warning("%s %s: cannot create %s: %s", r->ops->name, r->config.name, path,
                                     strerror(errno));
