@@ -15,8 +15,10 @@ MAIL = " --mail ops@example.org --mail-server 192.168.0.25"
 # What the command prints at the beginning of each step.
 STEPS = ["preparing web1", "web2 can join", "the witness can join", "handing the services over",
          "the services run under haven", "copying the data"]
+# Some of systemd's own units are active only in the first boot.
 STATE = """find /etc/systemd/system -type l -o -path '*.d/*' | sort
-systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 | grep -v ^user"""
+systemctl list-units --no-legend --plain --type=service,timer,socket --state=active | cut -d' ' -f1 |
+    grep -Ev '^(user|ldconfig|systemd-(sysusers|update-done|journal-catalog-update))'"""
 
 
 def begin(site, command=pairing.COMMAND, typed=None):
@@ -50,7 +52,7 @@ def check_way_back(site, before, lost=()):
     site.web1.sh("haven teardown --yes", timeout=pairing.PATIENCE)
     site.wait_served()
     assert site.lost(site.web1) == list(lost)
-    assert site.web1.sh(STATE).stdout == before
+    assert set(site.web1.sh(STATE).stdout.split()) ^ set(before.split()) == set()
 
 
 @pytest.mark.parametrize("application, kind", [
