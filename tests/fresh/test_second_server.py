@@ -85,6 +85,7 @@ def test_join_lists_asks_and_survives_kills(debian):
     web2.sh("useradd --system --uid %s squatter" % web1.sh("id -u notes").stdout.strip())
     web1.sh("haven setup web2 --print %s | sed 's/owners = name//' >/root/plan.conf" % pairing.ANSWERS)
     web2.sh("install -o squatter -m 4755 /dev/null /opt/own; systemd-run --unit=squat --uid=squatter sleep infinity")
+    web2.sh("mkdir /data; mount -t tmpfs data /data; install -o squatter /dev/null /data/own")
     network, accounts = web2.sh(NETWORK).stdout, web2.sh("cat /etc/passwd").stdout
     session = begin(site, "haven setup web2 --yes --config /root/plan.conf")
     join = wait_for_invitation(session)
@@ -110,6 +111,7 @@ def test_join_lists_asks_and_survives_kills(debian):
     output = repeat_with_kills(web2, join + " --yes", "apt-mark groupadd mv systemctl useradd usermod")
     assert "/usr/local/bin/announce differs" in output
     assert web2.sh("stat -c '%U %a' /opt/own").stdout == "squatter 4755\n"
+    assert web2.sh("stat -c %U /data/own").stdout == "squatter\n"
     assert "# own" in web2.sh("cat /usr/local/bin/announce").stdout
     same = "id postgres; id notes; stat -c '%U %G %a %n' /etc/notes/* /var/lib/notes\n" \
         "cat /etc/notes/* /etc/systemd/system/notes*.timer /usr/local/bin/prepare"

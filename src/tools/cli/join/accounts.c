@@ -17,6 +17,7 @@
 #include <fnmatch.h>
 #include <fts.h>
 #include <grp.h>
+#include <mntent.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -119,15 +120,13 @@ static bool change_owner(const FTSENT *e, enum kind kind, json_int_t to)
                 fchmodat(AT_FDCWD, e->fts_accpath, mode & 07777, AT_SYMLINK_NOFOLLOW) == 0);
 }
 
-static bool change_owners(enum kind kind, json_int_t from, json_int_t to)
+static bool change_owners_below(char *top, enum kind kind, json_int_t from, json_int_t to)
 {
-        char *places[] = {"/",    "/home", "/opt",     "/run",     "/srv", "/tmp",
-                          "/usr", "/var",  "/var/lib", "/var/log", NULL};
-        FTS *tree = fts_open(places, FTS_PHYSICAL | FTS_XDEV, NULL);
+        FTS *tree = fts_open((char *[]){top, NULL}, FTS_PHYSICAL | FTS_XDEV, NULL);
         bool good = tree;
 
         for (FTSENT *e; good && (e = fts_read(tree));) {
-                if (fnmatch(FOREIGN_DIRECTORIES, e->fts_path, FNM_EXTMATCH) == 0)
+                if (fnmatch(FOREIGN_DIRECTORIES, e->fts_path, FNM_EXTMATCH | FNM_LEADING_DIR) == 0)
                         fts_set(tree, e, FTS_SKIP);
                 else if (e->fts_info != FTS_NS && e->fts_info != FTS_DP &&
                          (kind == USER ? e->fts_statp->st_uid : e->fts_statp->st_gid) == from &&
@@ -137,6 +136,24 @@ static bool change_owners(enum kind kind, json_int_t from, json_int_t to)
         }
         if (tree)
                 fts_close(tree);
+        return good;
+}
+
+/* A file that kept the old ID would belong to the next account with that ID. The owners in a network file system are
+ * those of its server. */
+static bool change_owners(enum kind kind, json_int_t from, json_int_t to)
+{
+        FILE *mounts = setmntent("/proc/self/mounts", "re");
+        bool good = mounts ? change_owners_below("/", kind, from, to)
+                           : cli_fail("cannot read /proc/self/mounts: %s", strerror(errno)) == CLI_OK;
+
+        for (const struct mntent *m; good && (m = getmntent(mounts));)
+                if (strcmp(m->mnt_dir, "/") != 0 && !hasmntopt(m, MNTOPT_RO) &&
+                    TEXT_IS_ONE_OF(m->mnt_type, "bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "tmpfs",
+                                   "xfs", "zfs"))
+                        good = change_owners_below(m->mnt_dir, kind, from, to);
+        if (mounts)
+                endmntent(mounts);
         return good;
 }
 
