@@ -154,7 +154,7 @@ def test_project_never_runs_twice(debian):
 
 def commands(pair):
     active = pair.active()
-    for words in ("logs --tail 1", "exec -T app sleep 1", "restart", "pull || echo the machines have no registry", "up -d", "down", "up -d"):
+    for words in ("logs --tail 1", "exec -T app sleep 1", "restart", "pull || echo no registry", "up -d", "down", "up -d"):
         with pair.undisturbed(active):
             pair.compose(active, words)
     before = pair.containers(active)
