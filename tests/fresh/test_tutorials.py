@@ -14,7 +14,8 @@ def test_quick_start(debian):
     guide = Guide(server, debian.lab.add_client(networks=debian.lab.networks))
     guide.follow(page.steps("docs/quickstart.md"))
     assert guide.client.run("curl", "-s", "--noproxy", "*", page.ADDRESS).stdout == "coffee\n"
-    assert server["web1"].sh("systemctl is-enabled havend nginx", check=False).stdout.split() == ["disabled", "enabled"]
+    server["web1"].reboot()  # The package leaves havend enabled, but it needs a configuration.
+    assert server["web1"].sh("systemctl is-active havend nginx", check=False).stdout.split() == ["inactive", "active"]
 
 
 def test_manual_set_up(debian):
