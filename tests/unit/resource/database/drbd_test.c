@@ -1,6 +1,7 @@
 /* What is read of DRBD, what is done next, and what the kernel is told of the other copy. */
 #include "database/drbd/drbd.h"
 
+#include "base/path.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -352,6 +353,7 @@ static void end_job(const char *name, const char *said, struct data_persistent_s
         drbd_snapshot_forget(&d);
         assert_string_equal(d.persistent.note, NUMBER);
         assert_false(drbd_snapshot_exists(&d.persistent));
+        unlink(PATH_FORMAT("%s.spare", path));
         unlink(path);
 }
 

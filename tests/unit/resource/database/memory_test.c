@@ -2,6 +2,7 @@
 #include "database/persistent_state.h"
 
 #include "base/file.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "database/keep_data.h"
 
@@ -214,7 +215,8 @@ static void test_another_name(void **state)
         data_state_find_resource_name(&s, place, name);
         assert_string_equal(name, "");
         unlink(called.memory);
-        rmdir(directory);
+        unlink(PATH_FORMAT("%s.spare", called.memory));
+        assert_int_equal(rmdir(directory), 0);
         data_state_find_resource_name(&s, "/nonexistent", name);
         assert_string_equal(name, "");
 }
