@@ -86,6 +86,7 @@ def test_a_service_that_systemd_restarts_for_ever_has_failed(servers):
     # once is no failure: systemd sees to it
     c["alpha"].sh("systemctl kill -s KILL app")
     wait_for(lambda: "auto-restart" in resource(c["alpha"])["text"], 30, "the status says that it is not up")
+    wait_for(lambda: "runs again" in resource(c["alpha"])["text"], 30, "the status says that it is up again")
     wait_event(c["alpha"], "restarted", "ago outside of haven")
     assert resource(c["alpha"])["text"] == ""
     c.wait_group("web", "alpha")

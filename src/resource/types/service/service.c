@@ -504,6 +504,8 @@ static void handle_unit_state_while_started(struct service_resource *s,
         if (s->up && (was_stable || was_up))
                 return;
         if (s->up) {
+                text_format(r->text, sizeof(r->text), "%s runs again%s", r->config.service.unit,
+                            r->crashes > 0 ? " after a crash" : "");
                 resource_set_timeout(r, service_required_stable_uptime(r));
                 return;
         }
