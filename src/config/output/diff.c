@@ -40,7 +40,8 @@ static void print_setting_change(const struct config_setting *setting, const cha
         if (strcmp(x, y) == 0)
                 fprintf(to, "%s: %s: changed\n", who, setting->name);
         else
-                fprintf(to, "%s: %s %s -> %s\n", who, setting->name, x, y);
+                fprintf(to, "%s: %s %s -> %s\n", who, setting->name, x[0] ? x : "(none)",
+                        y[0] ? y : "(none)");
 }
 
 /* Compares the settings of one section in their printed form, and returns the number of differences. Prints

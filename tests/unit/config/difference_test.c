@@ -43,6 +43,8 @@ static const struct row {
         {CLUSTER NODES "node x { address = 10.0.0.3 }" GROUP CHECK "}" ALERT, "node x: added\n", NULL},
         {CLUSTER "node a { address = 10.0.0.1 }\nnode b { address = 10.0.0.7 }" GROUP CHECK "}" ALERT,
          "node b: address {10.0.0.2} -> {10.0.0.7}\n", NULL},
+        {CLUSTER NODES GROUP CHECK "initial-state = maintenance }" ALERT,
+         "group g: initial-state (none) -> maintenance\n", NULL},
         {CLUSTER NODES GROUP CHECK "failback = manual }" ALERT, "group g: failback auto -> manual\n", NULL},
         {CLUSTER NODES "group g {\nnodes = {b, a}\naddress 10.0.0.9/24 { }\nservice s { }\n" CHECK "}" ALERT,
          "group g: nodes {a, b} -> {b, a}\n", NULL},
