@@ -174,8 +174,8 @@ order.
 	than an *anycast* address, or any other exclusive resource. To keep a service ready on the standby nodes, put it in such a group, and
 	name that group in the *with* of the virtual IP's group.
 
-	To change this setting, run *haven stop* for the group, *haven reload* on all nodes, and then *haven start*. After a change to *no*, the
-	group starts when every node has reported that it no longer runs it. If a node is permanently unavailable, remove it from the
+	To change this setting, run *haven stop --wait* for the group, *haven reload* on all nodes, and then *haven start*. After a change to
+	*no*, the group starts when every node has reported that it no longer runs it. If a node is permanently unavailable, remove it from the
 	configuration, run *haven confirm-off*, and never boot it with its old file. Default: no.
 
 *instances* = _NUMBER_

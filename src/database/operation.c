@@ -117,7 +117,7 @@ static const char *find_refusal_reason(const struct data_context *d,
         if (operation == DATA_OP_ADOPT)
                 return w->goal == DATA_GOAL_DOWN
                                ? NULL
-                               : "the group is not stopped; run 'haven stop GROUP' before you restore the data";
+                               : "the group is not stopped; run 'haven stop --wait GROUP' before you restore the data";
         if (w->goal == DATA_GOAL_DOWN)
                 return "the group is stopped; start it with 'haven start GROUP' first";
         if (data_is_stopped_by_unit(d))

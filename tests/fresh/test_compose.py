@@ -355,7 +355,7 @@ def go_back(pair, guide, steps):
     pair.wait_served(pair.web1)
     rows = {each["row"] for each in pair.seen("row")}
     pair.web1.write(CONFIG, CLUSTER % "")
-    pair.web1.sh("haven stop shop; haven apply", timeout=900)
+    pair.web1.sh("haven stop --wait shop; haven apply", timeout=900)
     wait_restart_policies(pair.web1)
     pair.compose(pair.web1, "up -d")
     pair.web1.reboot()

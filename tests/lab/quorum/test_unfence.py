@@ -122,7 +122,7 @@ def test_unfencing_is_enabled_only_while_the_groups_are_stopped(shared, storage)
     c.wait_group("web", "alpha")
     c.reconfigure(c.text.replace("unfence = no", "unfence = yes"))
     refused = c["beta"].haven("reload", check=False)
-    assert refused.returncode == 1 and "run 'haven stop web'" in refused.stdout + refused.stderr
+    assert refused.returncode == 1 and "run 'haven stop --wait web'" in refused.stdout + refused.stderr
     c["beta"].stop()
     c["beta"].start()
     assert "configuration differs" in wait_problem(c, "unfence-postponed", names=["beta"], node="beta")["cause"]

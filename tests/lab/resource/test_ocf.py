@@ -145,7 +145,7 @@ def test_an_agent_is_tried_before_it_is_trusted(servers):
     assert done.stdout.count("ok ") == 8, done.stdout
     # what the cluster runs is left alone
     done = alpha.haven("agents", "--try", "dummy", check=False)
-    assert done.returncode == 1 and "haven stop dummy" in done.stderr
+    assert done.returncode == 1 and "haven stop --wait dummy" in done.stderr
     # one that says that it has stopped, and has not
     alpha.sh("""mkdir -p /usr/local/ocf/resource.d/own
 cat >/usr/local/ocf/resource.d/own/liar <<'END'

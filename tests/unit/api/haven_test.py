@@ -104,7 +104,7 @@ def test_a_slip_of_a_command_is_recognized():
     assert "did you mean" not in haven("list").stderr
     assert "did you mean 'events'?" in haven("logs").stderr
     assert "to see the state of a single group, run 'haven explain web'" in haven("status", "web").stderr
-    assert "'haven stop web', then 'haven start web'" in haven("restart", "web").stderr
+    assert "'haven stop --wait web', then 'haven start web'" in haven("restart", "web").stderr
 
 
 def test_a_socket_nobody_listens_on_is_no_daemon(tmp_path):

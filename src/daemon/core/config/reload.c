@@ -152,7 +152,7 @@ static bool new_config_keeps_running_groups(struct core *core, const struct conf
                                 g->name, g->name);
                 else
                         fprintf(to,
-                                "cannot remove group %s while it runs on this node; run 'haven stop %s' "
+                                "cannot remove group %s while it runs on this node; run 'haven stop --wait %s' "
                                 "first\n",
                                 g->name, g->name);
                 keeps = false;

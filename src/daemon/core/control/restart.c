@@ -255,7 +255,7 @@ static bool can_adopt_group(const struct core *core, char *group)
         bool same = i >= 0 && core->config->group[i].everywhere == (star != NULL);
         if (!same)
                 fprintf(stderr,
-                        "group %s runs on this node but %s %s; run 'haven stop %s' first, or undo "
+                        "group %s runs on this node but %s %s; run 'haven stop --wait %s' first, or undo "
                         "the change\n",
                         group, i < 0 ? "is no longer in" : "has a different 'everywhere' setting in",
                         core->options.config, group);

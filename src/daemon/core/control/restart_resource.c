@@ -34,7 +34,7 @@ static int begin_resource_restart(struct core *core, const struct request *reque
                 text_format(text, size, "%s %s cannot be restarted by itself; use %s", kind, r->name,
                             resource_kind_is_database(r->kind)
                                     ? "'haven database restart'"
-                                    : "'haven stop' and 'haven start' for its group");
+                                    : "'haven stop --wait' and 'haven start' for its group");
                 return -EINVAL;
         }
         if (!cluster_holds_group(core->cluster, core->config->group[group].id)) {

@@ -256,7 +256,7 @@ bool core_unfence_allows_reload(const struct core *core, const struct config *fr
                                     GROUP_STOPPED)
                                 continue;
                         fprintf(to,
-                                "fence %s: the change requires unfencing, which is not safe while group %s is running; run 'haven stop %s', reload on all nodes, and start the group again\n",
+                                "fence %s: the change requires unfencing, which is not safe while group %s is running; run 'haven stop --wait %s', reload on all nodes, and start the group again\n",
                                 f->name, old->group[g].name, old->group[g].name);
                         return false;
                 }

@@ -105,7 +105,7 @@ static void raise_warning(const struct resource *r, const struct data_desired_st
             __builtin_popcountll(want->set) == 1)
                 problem_set_remedy(
                         p,
-                        "wait for a synchronous replica, or restart the primary in place with 'haven stop %s' and 'haven start %s'",
+                        "wait for a synchronous replica, or restart the primary in place with 'haven stop --wait %s' and 'haven start %s'",
                         r->group, r->group);
 }
 

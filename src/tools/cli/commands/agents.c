@@ -156,7 +156,7 @@ static enum cli_status test_resource(const struct arguments *a, const struct con
         const char *group = find_group_using_resource(status, r->name);
 
         if (group)
-                return cli_fail("the resource is in use in group %s; run 'haven stop %s' first", group,
+                return cli_fail("the resource is in use in group %s; run 'haven stop --wait %s' first", group,
                                 group);
         if (geteuid() != 0)
                 return cli_fail("only root can test an agent; try again with sudo");

@@ -346,7 +346,7 @@ static bool restart_by_switchover(struct cli_db_context *run, const struct resta
                 return cli_db_fail(
                         run, former,
                         "the primary was not restarted, because no replica can take over; to restart it with "
-                        "an outage, run 'haven stop %s' and 'haven start %s'",
+                        "an outage, run 'haven stop --wait %s' and 'haven start %s'",
                         run->group, run->group);
         cli_db_report_progress(run, former, "switching over to a replica");
         if (!cli_db_send_group_command(run, "move", NULL) || !cli_db_wait_started(run, &now, &now))

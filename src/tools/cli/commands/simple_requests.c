@@ -131,7 +131,7 @@ enum cli_status command_restart_resource(const struct command *command, const st
         if (a->count < 2)
                 return command_usage_error(
                         command,
-                        "expected the name of a resource after the group; to restart a whole group, run 'haven stop %s', then 'haven start %s'",
+                        "expected the name of a resource after the group; to restart a whole group, run 'haven stop --wait %s', then 'haven start %s'",
                         a->positional[0], a->positional[0]);
         return send_command(a, add_request_member(new_request(command->name, "group", a->positional[0]),
                                                   "resource", a->positional[1]));

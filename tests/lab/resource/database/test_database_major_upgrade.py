@@ -98,7 +98,7 @@ def test_remedy_restarts_a_primary_that_has_no_replica(request, lab, monkeypatch
     p = Upgradable(request, lab, "postgresql", monkeypatch)
     p.c["beta"].stop()
     p.upgrade("alpha")
-    assert "'haven stop shop' and 'haven start shop'" in health.wait_problem(p.c, PENDING, node="alpha")["remedy"]
+    assert "'haven stop --wait shop' and 'haven start shop'" in health.wait_problem(p.c, PENDING, node="alpha")["remedy"]
     p.c.haven("stop", GROUP, "--wait")
     wait_for(lambda: not p.c.machine("alpha").pids("postgres"), 30, "the server stops")
     p.c.haven("start", GROUP, "--wait")
