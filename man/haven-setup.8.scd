@@ -107,7 +107,8 @@ briefly claims the virtual IP at each boot, which disturbs the clients of the ot
 ## Checks
 
 haven tries checks on up to eight TCP ports of each service, and proposes the best that passes: a page or a reply in the port's protocol,
-then a redirect, a refusal such as status 401, and finally a connection. The server's log can show these attempts.
+then a redirect, a refusal such as status 401, the web server's default page, and finally a connection. The server's log can show these
+attempts.
 
 # THE HANDOVER
 

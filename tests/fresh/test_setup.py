@@ -4,7 +4,7 @@ import re
 import pytest
 
 import pairing
-from installations import PATIENCE, Compose, Notes, Redis, WordPress
+from installations import AVAILABLE, PATIENCE, Compose, Notes, Redis, WordPress
 from lab import now, wait_for
 from lab.post import Post
 from virtual import UserModeMachine
@@ -106,6 +106,17 @@ def test_questions_and_drill_at_a_terminal(debian):
     wait_for(lambda: "would fail over to web1" in site.web2.sh("haven status").stdout, PATIENCE, "web1 is a standby", 1)
     site.wait_served()
     assert site.lost(site.web2) == []
+
+
+def test_proposal_names_a_default_page_and_a_local_database(debian):
+    web1 = debian.add("web1", 111, available=AVAILABLE)
+    web1.sh("NEEDRESTART_SUSPEND=1 apt-get install -y -q --no-install-recommends nginx mariadb-server")
+    proposal = web1.sh("haven setup --print").stdout
+    assert "--check" in proposal and "mariadb accepts only local connections" in proposal and "MyISAM" in proposal
+
+    web1.sh("echo shop >/var/www/html/index.html; sed -i 's/^bind-address.*//' /etc/mysql/mariadb.conf.d/*; systemctl restart mariadb")
+    proposal = web1.sh("haven setup --print").stdout
+    assert "check http" in proposal and "--check" not in proposal and "only local connections" not in proposal
 
 
 def test_mail_server_keeps_its_domain_and_aliases(debian):

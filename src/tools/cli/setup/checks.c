@@ -17,7 +17,7 @@
 #define PORTS_MAX 8 /* that are tried for one service */
 
 /* How much a successful check shows. */
-enum merit { NO_CHECK, CONNECTS, GETS_REFUSAL, GETS_REDIRECT, GETS_ANSWER };
+enum merit { NO_CHECK, CONNECTS, GETS_DEFAULT_PAGE, GETS_REFUSAL, GETS_REDIRECT, GETS_ANSWER };
 
 struct candidate {
         enum merit merit;
@@ -56,6 +56,17 @@ static const char *format_url(char url[static 128], const char *scheme, const ch
         return url;
 }
 
+/* The packages of Apache, Caddy, lighttpd, nginx and Tomcat install a page that works without the application. */
+static bool is_default_page(const char *url)
+{
+        static const char phrases[] = "Apache2 (Debian|Ubuntu) Default Page|Caddy works!|Placeholder page|"
+                                      "Welcome to nginx!|setup Tomcat successfully";
+        char why[REASON_TEXT_SIZE];
+
+        return try_check("http", PATH_FORMAT("url = \"%s\" expect = \"%s\"", url, phrases), why).reason ==
+               REASON_OK;
+}
+
 static void try_http(const struct proposal *p, const char *scheme, int port, struct candidate *best)
 {
         char url[128], why[REASON_TEXT_SIZE];
@@ -68,6 +79,8 @@ static void try_http(const struct proposal *p, const char *scheme, int port, str
                            : status < 400                                 ? GETS_REDIRECT
                                                                           : GETS_REFUSAL;
 
+        if (merit == GETS_ANSWER && is_default_page(url))
+                merit = GETS_DEFAULT_PAGE;
         if (merit <= best->merit)
                 return;
         *best = (struct candidate){.merit = merit, .type = "http"};
@@ -75,7 +88,9 @@ static void try_http(const struct proposal *p, const char *scheme, int port, str
         text_format(best->settings, sizeof(best->settings),
                     strchr(url, '[') ? "url = \"%s\"%s" : "url = %s%s", url,
                     merit == GETS_REFUSAL ? PATH_FORMAT("  status = {200-399, %d}", status) : "");
-        text_format(best->reason, sizeof(best->reason), "has status %d now", status);
+        text_copy(best->reason, sizeof(best->reason),
+                  merit == GETS_DEFAULT_PAGE ? "gets the server's default page"
+                                             : PATH_FORMAT("has status %d now", status));
 }
 
 static void try_protocol(const struct proposal *p, const char *type, int port, struct candidate *best)

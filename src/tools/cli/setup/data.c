@@ -267,7 +267,7 @@ static void place_state(struct proposal *p, const json_t *state)
                 json_object_clear(p->volume);
         }
         if (json_object_size(p->volume) > 0)
-                proposal_note(p->losses, "In the volume, no synced write, and the last 5 s of other writes.");
+                proposal_note(p->losses, "In the volume, only writes of the last 5 s that were not synced.");
         if (json_object_size(state) > 0)
                 proposal_note(
                         p->losses,
@@ -367,8 +367,11 @@ void proposal_place_data(struct proposal *p)
         SET_FOREACH (p->databases, unit) {
                 const json_t *database = json_object_get(p->databases, unit);
                 set_add(of_databases, json_get_string(database, "data"));
-                proposal_note(p->losses, "In the %s database, no acknowledged commit.",
-                              json_get_string(database, "type"));
+                proposal_note(p->losses, "In the %s database, only the rows of %s.",
+                              json_get_string(database, "type"),
+                              json_has_string(database, "type", "postgresql")
+                                      ? "UNLOGGED tables"
+                                      : "tables without transactions, such as MyISAM tables");
         }
         if (json_object_size(p->state) + json_object_size(p->databases) == 0)
                 proposal_note(

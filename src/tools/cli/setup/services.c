@@ -354,6 +354,11 @@ static void add_in_order(struct proposal *p, json_t *remaining)
                                 proposal_add(p->services, json_get_string(socket, "Id"), "starts %s",
                                              proposal_short_name(next));
                         json_object_set(p->services, next, json_object_get(remaining, next));
+                } else if (!find_port(p, next, NULL, true)) {
+                        proposal_note(
+                                p->doubts,
+                                "%s accepts only local connections now, but must also listen on the network for replication. Restrict its port in your firewall.",
+                                proposal_short_name(next));
                 }
                 json_object_del(remaining, next);
         }
