@@ -49,6 +49,7 @@ minutes. The following are reported only when they have lasted 10 minutes:
 - A standby has stopped a real server, or has left a group unable to fail over. If the standby has a duration, haven waits for its end.
 - Maintenance is on, or a group or resource in maintenance has failed. If the maintenance has a duration, haven waits for its end.
 - A new node has not joined yet, a new group is still starting, or a new cluster has no quorum or no usable replica yet.
+- A volume is being set up or filled, or a compose project is unusable on a node, differs there, or runs an unlisted service.
 
 *End.* The problem must be absent for 5 s, or 40 s for most warnings. That time does not run while the recovery cannot be observed: while
 the node is offline, its readiness checks have no result, or the group or virtual service is down.
