@@ -148,6 +148,10 @@ def test_project_never_runs_twice(debian):
         for fault in FAULTS:
             print(fault.__name__, flush=True)
             fault(pair)
+    active = pair.active()
+    active.write(CONFIG, CLUSTER % "")
+    active.sh("haven stop --wait shop; haven apply")
+    wait_restart_policies(active)
 
 
 # --- Habits and failures of containers ---

@@ -398,11 +398,13 @@ int engine_reload(struct engine *e, const struct config *config)
         e->creating_groups = false;
         if (error)
                 return error;
+        e->context.next_config = config;
         for (size_t i = 0; i < old_count; i++) {
                 if (old[i])
                         resource_group_teardown(old[i]);
                 resource_group_free(old[i]);
         }
+        e->context.next_config = NULL;
         memcpy(e->group, list, sizeof(list));
         e->group_count = config->group_count;
         e->context.setup.config = config;

@@ -77,6 +77,8 @@ struct program_processes;
 struct resource_context {
         /* `setup.config` is updated on each reload, so it is always the current configuration. */
         struct engine_setup setup;
+        /* The new configuration while a reload tears down the groups that it removes; otherwise NULL. */
+        const struct config *next_config;
         instant lease_end;
         bool loop_running; /* The event loop is running, so nothing may block anymore. */
         /* The connection to systemd; NULL until a service needs it (resource/types/service/systemd_bus.h). */

@@ -469,7 +469,7 @@ static bool compose_examine(struct resource *r, instant failing_since)
 
 static bool is_configured(const struct resource *r)
 {
-        const struct config *c = r->context->setup.config;
+        const struct config *c = r->context->next_config ? r->context->next_config : r->context->setup.config;
 
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; i < g->resource_count; i++)
