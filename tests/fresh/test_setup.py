@@ -74,7 +74,6 @@ def test_three_commands_make_a_pair(debian, application, kind):
     assert ("volume web" in proposal) == bool(kind)
     assert not re.search(r"service (ssh|cron|dbus|systemd)", proposal)
     assert site.web1.sh("cat /etc/haven/haven.conf").stdout in proposal
-    assert outage <= own_restart + EXTRA_OUTAGE
     pairing.change_network(site.web1, done.stdout)
     wait_healthy(site.web1)
     assert site.lost(site.web1) == [] and post.mails() == []
@@ -86,6 +85,7 @@ def test_three_commands_make_a_pair(debian, application, kind):
     site.web1.wait_up()
     wait_for(lambda: all(group["survives"] is True for group in pairing.status(site.web2)["groups"]), PATIENCE, "web1 has caught up", 1)
     check_way_back(site, before, lost)
+    assert outage <= own_restart + EXTRA_OUTAGE
 
 
 def test_questions_and_drill_at_a_terminal(debian):

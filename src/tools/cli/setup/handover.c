@@ -167,8 +167,9 @@ static bool copy_data(const struct handover *h)
 
         printf("copying the data to %s, while %s serves\n", h->plan->node[h->peer].name,
                h->plan->node[h->self].name);
-        if (!write_file(STAGE_FILE, text) || !run_haven("apply", STAGE_FILE) ||
-            (has_project(h->plan) && !run_haven("copy", "--yes")))
+        /* The volume restarts the project, which takes longer while the engine exports images. */
+        if ((has_project(h->plan) && !run_haven("copy", "--yes")) || !write_file(STAGE_FILE, text) ||
+            !run_haven("apply", STAGE_FILE))
                 return false;
         handover_wait_for_copies(h);
         return true;
