@@ -103,6 +103,24 @@ def test_power_cut_and_return_are_two_mails(lab, cluster, post):
     assert {"down node-down alpha", "moved group-moved web", "up node-up alpha"} <= set(received())
 
 
+def test_first_alert_gets_no_failure_that_has_ended(cluster, post):
+    """`haven setup` adds the alerts last."""
+    c = start(cluster())
+    c.power_cut("beta")
+    sleep(NODE_OFFLINE + LATENCY)
+    c.power_on("beta")
+    wait_healthy(c)
+    sleep(2)
+    c.reconfigure(c.text + mail_alert(post))
+    for name in c.nodes:
+        c[name].haven("reload")
+    sleep(AFTERMATH)
+    assert subjects(post) == []
+    c.power_cut("beta")
+    post.wait(1, "the mail about the second failure", NODE_OFFLINE + MAIL_LATENCY)
+    assert subjects(post) == ["[lab] beta is offline; web runs on alpha"]
+
+
 def test_routine_work_sends_no_mail_until_a_node_stays_away(lab, cluster, post):
     events, received = recorder(lab, "events", "on = moved")
     c = start(cluster(extra=mail_alert(post) + events))

@@ -740,6 +740,13 @@ static void update_incident(struct monitoring *mon, const struct survey *s, stru
 {
         instant now = wall_now();
         const struct problem *p = find_problem(s, incident_key(&i->problem));
+
+        /* The first alert must not report a failure that has ended before it was added, or count it as flapping. */
+        if (mon->core->config->alert_count == 0 && s->leads && !p &&
+            !find_suppression(mon, &i->problem, true)) {
+                monitoring_erase_record(mon, incident_key(&i->problem));
+                return;
+        }
         bool recovered = i->failing && observe(mon, s, i, p);
         bool is_ripe = i->consequence
                                ? !recovered && i->wait_until.us && instant_reached(now, i->wait_until)
