@@ -38,7 +38,7 @@ class VirtualMachine(DebianMachine):
     lab, whose interface is bridged to the guest's. Commands reach the guest through SSH, and its console is the file console.log in the
     machine's directory."""
 
-    packages = ["apparmor", "linux-image-cloud-amd64"]
+    packages = ["apparmor", "drbd-utils", "linux-image-cloud-amd64"]
     installation = INSTALL + INSTALL_FOR_QEMU
     memory = 768  # MiB
 
