@@ -130,6 +130,18 @@ static uint64_t choose_hard_link_id(struct scan *l, const struct stat *st, uint6
         return (st->st_ino * 0x9E3779B97F4A7C15ULL ^ l->timeline) >> 1 | 1;
 }
 
+/* The file's other hard links have changed too, so the next scan must read those with outdated manifest rows (mirror rule
+ * M5). A file that may still be changing has no ctime to compare, and no further event need follow. */
+static void queue_outdated_links(struct scan *l, const struct scan_target *t)
+{
+        if (t->ctime == 0 && (t->st.st_nlink < 2 || !l->timeline))
+                return;
+        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, t->st.st_ino))
+                if (t->ctime != 0 ? c.row.ctime != item_timespec_ns(&t->st.st_ctim)
+                                  : !item_equal(&c.row.item, t->item))
+                        path_set_add_name(&l->rescan_paths, c.dir, c.row.name);
+}
+
 enum content_result hard_links_read_file(struct scan *l, struct scan_target *t)
 {
         auto_row struct manifest_row same = {0};
@@ -148,13 +160,9 @@ enum content_result hard_links_read_file(struct scan *l, struct scan_target *t)
                         attributes_report_unreplicated(t->dir_fd, t->dir, t->name);
         } else {
                 r = content_read_file(l, t);
-                /* The file's other hard links have changed too, so queue those with outdated manifest rows
-                 * for the next scan (mirror rule M5). This happens only when the file has stopped changing,
-                 * and only for the first name that is read. */
-                if (r == CONTENT_OK && t->ctime != 0)
-                        MANIFEST_FOR_EACH (c, manifest_find_by_inode(l->manifest, t->st.st_ino))
-                                if (c.row.ctime != ctime)
-                                        path_set_add_name(&l->rescan_paths, c.dir, c.row.name);
+                t->item->hard_link_id = id;
+                if (r == CONTENT_OK)
+                        queue_outdated_links(l, t);
         }
         t->item->hard_link_id = id;
         return r;

@@ -62,7 +62,7 @@ REMOVALS = [
      "        error = error ? error : apply_directories(&r, published);\n",
      "copies a_new_directory_comes_with_its_files"),
     ("M5", "names with the same inode are treated as one file without further checks", "scan/name_history.c",
-     "        if (c.row.ctime != ctime)\n", "        if (false)\n", "scenarios two_names_one_stale"),
+     "c.row.ctime != item_timespec_ns(&t->st.st_ctim)", "false", "scenarios two_names_one_stale"),
     ("M5", "content is attributed to the file that previously had the same name", ["scan/content.c", "snapshot/scan.c"],
      ["if (before.st_ino != t->st.st_ino)", "if (st.st_ino != t->st.st_ino)"], ["if (false)", "if (false)"],
      "scenarios another_file_takes_the_name_amid_a_look"),
