@@ -83,15 +83,18 @@ static int by_text(const void *a, const void *b)
 }
 
 /* Either may be NULL. */
+/* The names are sorted, because their order in a directory differs between machines, and a seed would then too. */
 static void scan(const char *path, struct listing *l, struct seen *seen)
 {
-        DIR *d = opendir(path);
+        struct dirent **entries = NULL;
+        int count = scandir(path, &entries, NULL, alphasort);
         char below[4096];
         struct stat st;
 
         if (l && l->dirs < PATHS)
                 l->dir[l->dirs++] = strdup(path);
-        for (struct dirent *e; d && (e = readdir(d));) {
+        for (int i = 0; i < count; i++) {
+                const struct dirent *e = entries[i];
                 if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
                         continue;
                 text_format(below, sizeof(below), "%s/%s", path, e->d_name);
@@ -106,8 +109,9 @@ static void scan(const char *path, struct listing *l, struct seen *seen)
                 if (seen && S_ISREG(st.st_mode))
                         read_contents(below, seen);
         }
-        if (d)
-                closedir(d);
+        for (int i = 0; i < count; i++)
+                free(entries[i]);
+        free(entries);
 }
 
 static void listing_done(struct listing *l)
