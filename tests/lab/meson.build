@@ -12,7 +12,8 @@ endif
 lab_tools += shared_library('lab-wallclock', 'wallclock.c', name_prefix: '', kwargs: preloaded)
 lab_tools += shared_library('lab-simclock', 'simclock/preload.c', 'simclock/kernel.c', name_prefix: '', kwargs: preloaded,
                             gnu_symbol_visibility: 'hidden')
-lab_tools += shared_library('lab-simclock-driver', 'simclock/driver.c', name_prefix: '', kwargs: preloaded)
+lab_tools += shared_library('lab-simclock-driver', 'simclock/driver.c', 'simclock/wakeups.c', name_prefix: '',
+                            kwargs: preloaded)
 lab_tools += shared_library('lab-slowcpu', 'slowcpu.c', name_prefix: '', kwargs: preloaded)
 lab_tools += shared_library('lab-slowsync', 'slowsync.c', name_prefix: '', kwargs: preloaded)
 lab_tools += shared_library('lab-watchdog', 'watchdog.c', name_prefix: '', kwargs: preloaded)

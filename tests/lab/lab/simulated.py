@@ -59,14 +59,15 @@ class SimulatedClock:
         self.stalled, self.driving_thread = None, threading.current_thread()
         self.alarms, self.lock = {}, threading.RLock()  # The deadline of each other thread that waits, by the eventfd that wakes it.
         processor = ctypes.CDLL(None).sched_getcpu()
+        self.scheduling = os.sched_getaffinity(0), os.sched_getscheduler(0)
+        os.sched_setaffinity(0, {processor})
         wall = int(time.time())
         error = self.driver.simclock_open(os.path.join(directory, "time").encode(), ctypes.c_int64(wall), ctypes.c_uint64(seed),
                                           find_softirq_thread(processor), int(Path("/proc/sys/kernel/pid_max").read_text("ascii")))
         if error:
+            os.sched_setaffinity(0, self.scheduling[0])
             raise OSError(error, "cannot create the simulated clock in %s: %s" % (directory, os.strerror(error)))
         self.wall_offset = wall - self.now()
-        self.scheduling = os.sched_getaffinity(0), os.sched_getscheduler(0)
-        os.sched_setaffinity(0, {processor})
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))  # A woken thread waits until the running one sleeps.
 
     def close(self):

@@ -4,6 +4,7 @@
  * deadline, and one thread is woken. The caller confines them all to one processor, with SCHED_BATCH. A pass over their states
  * is therefore a snapshot, unless this thread has lost the processor during the pass. */
 #include "shared.h"
+#include "wakeups.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -36,6 +37,7 @@ static struct thread {
         pid_t process, id; /* On the host. */
         int stat_fd, syscall_fd;
         uint64_t key;
+        bool is_asleep; /* It was seen asleep, and has not been woken since. */
 } threads[THREADS_MAX];
 static int thread_count;
 
@@ -146,7 +148,7 @@ static void add_thread(pid_t id)
         int syscall_fd = open_thread_file(t.process, id, "syscall");
         snprintf(path, sizeof(path), "/proc/%d/ns/pid", id);
         uint64_t key = stat(path, &namespace) == 0 ? simclock_thread_key(namespace.st_ino, t.inner_id) : 0;
-        threads[thread_count++] = (struct thread){t.process, id, stat_fd, syscall_fd, key};
+        threads[thread_count++] = (struct thread){t.process, id, stat_fd, syscall_fd, key, false};
 }
 
 static void free_slots(uint64_t key)
@@ -185,7 +187,7 @@ static bool add_new_threads(long newest)
         return found;
 }
 
-enum activity { ACTIVITY_ENDED, ACTIVITY_BUSY, ACTIVITY_ASLEEP };
+enum activity { ACTIVITY_ENDED, ACTIVITY_BUSY, ACTIVITY_ASLEEP, ACTIVITY_ZOMBIE };
 
 /* The kernel marks a thread as sleeping before it tests the condition of the wait, and can preempt the thread
  * in between. Its file `stat` then shows the state S although it has work to do. A read of its file `syscall`
@@ -207,14 +209,26 @@ static enum activity read_activity(const struct thread *t)
         const char *name_end = n > 2 ? memrchr(text, ')', (size_t)n - 2) : NULL;
         if (!name_end)
                 return ACTIVITY_ENDED;
+        if (name_end[2] == 'Z' || name_end[2] == 'X')
+                return ACTIVITY_ZOMBIE;
         return name_end[2] == 'R' || name_end[2] == 'D' ? ACTIVITY_BUSY : ACTIVITY_ASLEEP;
 }
 
-/* A busy thread moves to the front, where the next pass begins. */
+static void note_woken(pid_t id)
+{
+        for (int i = 0; i < thread_count; i++)
+                if (threads[i].id == id)
+                        threads[i].is_asleep = false;
+}
+
+/* A busy thread moves to the front, where the next pass begins. A zombie vanishes without being woken. */
 static bool are_asleep(void)
 {
+        if (!wakeups_read(note_woken))
+                for (int i = 0; i < thread_count; i++)
+                        threads[i].is_asleep = false;
         for (int i = 0; i < thread_count;) {
-                enum activity activity = read_activity(&threads[i]);
+                enum activity activity = threads[i].is_asleep ? ACTIVITY_ASLEEP : read_activity(&threads[i]);
 
                 if (activity == ACTIVITY_ENDED) {
                         remove_thread(&threads[i]);
@@ -224,7 +238,7 @@ static bool are_asleep(void)
                         threads[0] = busy;
                         return false;
                 } else {
-                        i++;
+                        threads[i++].is_asleep = activity == ACTIVITY_ASLEEP;
                 }
         }
         return true;
@@ -404,6 +418,7 @@ int simclock_open(const char *path, int64_t wall_s, uint64_t seed, pid_t softirq
                 return errno;
         last_pid = read_last_pid();
         pid_max = highest_pid;
+        wakeups_open(sched_getcpu());
         if (softirq_thread)
                 add_thread(softirq_thread);
         return 0;
@@ -416,6 +431,7 @@ void simclock_close(void)
         if (bpf_time)
                 munmap((void *)bpf_time, sizeof(*bpf_time));
         munmap(shared, sizeof(*shared));
+        wakeups_close();
         close(bpf_map_fd);
         close(last_pid_fd);
 }
