@@ -19,11 +19,11 @@ UNUSED = {4: "0.0.0.0", 6: "::"}
 
 class Client:
     """`acks` has (time, number) of each acknowledged write, and `failures` (begin, end, text) of each failed request.
-    `error` is the last text."""
+    `error` is the last text. `closed_at` has the times at which a visitor got a maintenance page."""
 
     def __init__(self, machine, workload, family):
         self.machine, self.workload, self.kind = machine, workload, {4: "arp", 6: "nd"}[family]
-        self.acks, self.failures, self.error, self.started = [], [], "", now()
+        self.acks, self.failures, self.closed_at, self.error, self.started = [], [], [], "", now()
         addresses = {**UNUSED, family: workload.address}
         self.asker = Asker(machine, addresses[4], addresses[6], port=0, interval=ASK_INTERVAL, name="asker-" + workload.name)
         self.waiter = Waiter(machine, workload)
@@ -57,6 +57,12 @@ class Client:
     def visit(self):
         """Requests the front page with the patience of a visitor."""
         self.call(lambda: self.attempt(lambda: self.workload.request("GET /", VISITOR_TIMEOUT)))
+
+    def look_for_maintenance_page(self):
+        try:
+            self.call(lambda: self.workload.request("GET /"))
+        except OSError as error:
+            self.closed_at += [now()] * (" 503" in str(error))
 
     def call(self, function):
         """Runs the function on the client's network."""

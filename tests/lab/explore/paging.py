@@ -34,6 +34,8 @@ class Paging:
 
     def find_silence(self, statuses, is_excused):
         """Returns the failure of which nobody is being notified, or None. `is_excused` is about outages."""
+        for action in self.site.actions("maintenance-page"):
+            self.site.clients[action.workload].look_for_maintenance_page()
         if is_excused or not statuses:
             self.excused_at = now()
         if not statuses or not self.site.actions(*LOSSES_OF_A_NODE):
@@ -58,7 +60,8 @@ class Paging:
             if not client or not client.acks:
                 continue
             since = max(at - ANNOUNCEMENT_TIME, client.acks[0][0])
-            if not any(begin < at + 1 and end > since for begin, end, _ in client.failures):
+            failures = [(begin, end) for begin, end, _ in client.failures] + [(each, each) for each in client.closed_at]
+            if not any(begin < at + 1 and end > since for begin, end in failures):
                 return "an outage of %s was announced at %.0f s, but no request had failed" % (request["subject"], at - self.site.began)
         return None
 

@@ -124,15 +124,13 @@ class Trial:
 
     def check_incidents(self):
         """No outage was announced while clients were served, and no incident is open without a problem."""
-        paging = self.site.paging
-
-        def are_closed():
-            return len(paging.pager.open()) <= max(len(status["problems"]) for status in self.site.statuses().values())
-
+        paging, end = self.site.paging, now() + CLOSING_TIME
+        while len(paging.pager.open()) > max(len(status["problems"]) for status in self.site.statuses().values()):
+            if now() >= end:
+                raise Violation("alerts", "incidents stay open: " + ", ".join(paging.pager.open()))
+            sleep(QUIET_INTERVAL)
         if alarm := paging.find_false_alarm():
             raise Violation("alerts", alarm)
-        if not self.wait(are_closed, CLOSING_TIME):
-            raise Violation("alerts", "incidents stay open: " + ", ".join(paging.pager.open()))
 
     # availability
 
@@ -319,14 +317,17 @@ class Trial:
         """Of each haven-core, by its PID."""
         return {pid: len(os.listdir("/proc/%d/fd" % pid)) for machine in self.site.c.machines() for pid in machine.pids("haven-core")}
 
-    def stay_quiet(self, seconds):
-        """Without a fault or a command, no request fails, nothing moves or restarts, and nobody is notified."""
+    def end_faults(self):
+        """The rest of the scenario is long, so the clients send few requests."""
         self.calm_down()
         self.check_safety()
         self.site.note("quiet time")
-        end = now() + seconds
         for client in self.site.clients.values():
             client.slow_down(QUIET_INTERVAL)
+
+    def stay_quiet(self, seconds):
+        """Without a fault or a command, no request fails, nothing moves or restarts, and nobody is notified."""
+        end = now() + seconds
         sleep(AFTERMATH_TIME)
         notified = len(self.site.notifications())
         is_away = any(g["node"] not in ("", "alpha") for g in self.site.nodes["alpha"].status()["groups"])
@@ -417,8 +418,9 @@ class Trial:
         if self.ok_since:
             self.check_healthy_cluster_survives()
         self.check_safety()
+        if self.site.paging or self.s.get("quiet"):
+            self.end_faults()
         if self.site.paging:
-            self.calm_down()
             self.check_incidents()
         if self.s.get("quiet"):
             self.stay_quiet(self.s["quiet"])
