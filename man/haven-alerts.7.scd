@@ -42,8 +42,9 @@ An incident that becomes more severe is reported again. A restart of havend or a
 *Consequences.* A problem is not reported if *haven health* lists it under a cause, or if it is a symptom of the failure of a node or its
 network in the preceding two minutes. It is reported if it outlasts the cause by 40 s. An outage or an offline node is never a consequence.
 
-*Planned work.* Starts, switchovers and failbacks are not reported. While the cluster has a quorum, the witness may be unreachable for 5
-minutes. The following are reported only when they have lasted 10 minutes:
+*Planned work.* Starts, switchovers and failbacks are not reported, nor is the restart of a resource that has just been added to a running
+group. A check with *everywhere* that has not passed yet may be down for 20 s. While the cluster has a quorum, the witness may be
+unreachable for 5 minutes. The following are reported only when they have lasted 10 minutes:
 
 - A node that is in standby, detached or shut down is offline, or has another problem.
 - A standby has stopped a real server, or has left a group unable to fail over. If the standby has a duration, haven waits for its end.

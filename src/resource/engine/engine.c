@@ -53,6 +53,22 @@ static int find_group_index(const struct engine *e, const struct resource_group 
         return -1;
 }
 
+static bool lacks_only_additions(const struct resource_group *g)
+{
+        bool lacks_any = false;
+
+        for (size_t i = 0; i < g->count; i++) {
+                const struct resource *r = g->resource[i];
+
+                if (r->state == RESOURCE_STARTED || config_resource_is_independent(&r->config))
+                        continue;
+                if (!r->is_addition)
+                        return false;
+                lacks_any = true;
+        }
+        return lacks_any && g->was_fully_started;
+}
+
 void engine_send_report(struct resource_group *g, enum engine_report_type kind,
                         enum resource_type_id resource, const char *text)
 {
@@ -63,6 +79,7 @@ void engine_send_report(struct resource_group *g, enum engine_report_type kind,
                                        .resource = resource,
                                        .repair = g->repair,
                                        .held = g->held,
+                                       .lacks_only_additions = lacks_only_additions(g),
                                        .text = text};
 
         if (!e->creating_groups)

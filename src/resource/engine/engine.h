@@ -95,7 +95,8 @@ struct engine_report {
         enum resource_type_id resource;
         uint32_t repair; /* ENGINE_FAILED: text_hash() of the resource that needs a manual repair, or 0. */
         bool held; /* ENGINE_FAILED: the resource is retried, until ENGINE_STARTED or a report without `held`. */
-        const char *text; /* The reason, for operators; valid only during the callback. */
+        bool lacks_only_additions; /* Everything runs except resources that a reload has just added. */
+        const char *text;          /* The reason, for operators; valid only during the callback. */
 };
 
 /* Receives the engine's reports. The callback may call engine functions, except engine_free() and

@@ -242,6 +242,8 @@ struct resource {
         /* True during a stop if the resource in which this one runs (setting `runs-in`) is confirmed
          * stopped. */
         bool host_is_stopped;
+        /* A reload has added the resource to a running group without stopping another, and it has not run yet. */
+        bool is_addition;
         bool probe_failed; /* The state is RESOURCE_UNKNOWN because a probe failed. */
         /* The resource, its group, this node or the cluster is in maintenance, so failures are only
          * reported. */

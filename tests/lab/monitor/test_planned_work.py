@@ -1,10 +1,12 @@
 """Planned work notifies nobody, but only for the time that haven-alerts(7) allows."""
+import os
 import pathlib
 
 import pytest
 
 from lab import now, sleep, wait_for
 from lab.alerts import Receiver
+from lab.clock import wall
 from lab.files import program
 from lab.haven import group_text, haven_program, process_text, run
 from lab.health import problems, wait_healthy, wait_problem
@@ -255,6 +257,48 @@ def test_first_start_is_no_incident(lab, cluster, nodes, arbiter):
     c.power_cut("beta")
     sleep(20)
     assert alert.summaries() == ["down node-down beta"]
+
+
+def cluster_with_local_service(cluster, alert):
+    """The service runs outside of haven, and works once it has created its file."""
+    check = "check file { path = /run/up  everywhere = yes }"
+    return cluster(extra=alert.section, groups=[group_text("web", PAIR, "10.77.0.111", check, failback="manual")])
+
+
+def test_service_that_starts_after_havend_is_no_incident(lab, cluster):
+    alert = Receiver(lab)
+    c = cluster_with_local_service(cluster, alert)
+    c.start(wait=False)
+    sleep(12)
+    for name in ("beta", "alpha"):
+        c.machine(name).run("touch", "/run/up")
+        sleep(4)
+        assert c["alpha"].status()["groups"][0]["node"] == "beta"
+    sleep(60)
+    assert alert.all() == []
+    c.machine("alpha").run("rm", "/run/up")
+    wait_for(alert.all, 3 * LATENCY, "the report of a service that has worked")
+
+
+def test_service_that_never_starts_is_reported(lab, cluster):
+    alert = Receiver(lab)
+    c = cluster_with_local_service(cluster, alert)
+    c.start(wait=False)
+    wait_for(lambda: "down check-down web" in alert.summaries(), 30 + LATENCY, alert.summaries)
+
+
+def test_added_resource_that_cannot_start_is_no_outage(lab, cluster):
+    """The change is undone, and the rest of the group has never stopped."""
+    alert = Receiver(lab)
+    c = cluster(extra=alert.section, groups=[group_text("web", PAIR, "10.77.0.111")])
+    c.start()
+    changed = pathlib.Path(lab.directory, "changed.conf")
+    changed.write_text(c.text.replace("address 10.77.0.111", "process helper { command = /usr/bin/false }  address 10.77.0.111"), "utf-8")
+    os.utime(changed, (wall(), wall()))
+    done = c.machine("alpha").run(haven_program(), "-s", c["alpha"].socket, "apply", changed, check=False)
+    assert "was reverted" in done.stderr
+    sleep(60)
+    assert alert.all() == []
 
 
 def test_node_that_never_joins_is_reported(lab, cluster):

@@ -383,6 +383,10 @@ static const char *find_excuse(struct core *core, int group, const struct config
         if (result->condition == CONDITION_MAINTENANCE &&
             core_verification_accepts_page(core, group, (size_t)(check - core->config->group[group].check)))
                 return "haven waits up to 10 min for the maintenance to end";
+        if (check->everywhere &&
+            !(core->started[group].passed_on_node & 1U << (check - core->config->group[group].check)) &&
+            !instant_reached(instant_now(), instant_add(result->since, ROUTINE_OUTAGE_MAX)))
+                return "haven waits, because the service may still be starting";
         struct ip target = core_check_target(check);
         if (is_address_configured(core->config, &target) &&
             engine_has_misaddressed_replies(core->engine, group, check->port))
@@ -478,9 +482,11 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
         if (g->everywhere && (result->changed || result->condition != CONDITION_NORMAL))
                 engine_announce_addresses(core->engine, group);
         report_stall(core, group, check, result);
+        uint8_t bit = (uint8_t)(1U << (check - g->check));
+        if (check->everywhere && result->state == CHECK_STATE_UP)
+                core->started[group].passed_on_node |= bit;
         if (!needs_reaction(core, group, check, result))
                 return;
-        uint8_t bit = (uint8_t)(1U << (check - g->check));
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
         if (check->everywhere) {
                 if (result->state != CHECK_STATE_UNKNOWN)
@@ -676,11 +682,11 @@ static const char *event_kind_of_resource(enum resource_type_id kind)
 }
 
 /* Records the failure of a resource. No alert is raised if a failed health check or an earlier failure has
- * already raised one, or if the group is in maintenance. */
+ * already raised one, if the group is in maintenance, or if clients still have all that they had before a reload. */
 static void log_resource_failure(struct core *core, const struct engine_report *r)
 {
         bool *missed = &core->started[r->group].down_alerted;
-        bool changed = !*missed &&
+        bool changed = !*missed && !r->lacks_only_additions &&
                        !(core->started[r->group].down_checks &
                          ~get_passive_checks(&core->config->group[r->group])) &&
                        !engine_in_maintenance(core->engine, r->group);
@@ -730,7 +736,7 @@ static void on_group_started(struct core *core, const struct engine_report *r)
 
         if (!started->adopted)
                 core_record_group_start(core, r->group);
-        started->passed_on_node = 0;
+        started->passed_on_node &= get_passive_checks(&core->config->group[r->group]);
         started->restarted = started->verification.has_failed;
         start_group_checks(core, r->group);
         started->down_alerted = false;

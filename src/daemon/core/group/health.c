@@ -221,7 +221,10 @@ static bool is_check_lacking(struct core *core, int group, size_t i, bool runs_g
                     : result.state == CHECK_STATE_UP ? "is overdue"
                                                      : "has not passed yet",
                     is_down ? why : "");
-        return is_check_obstacle(&result, core->started[group].excused_checks & 1U << i, runs_group) ||
+        /* A service that has never worked here is no reason to keep the group. */
+        uint8_t excused = core->started[group].excused_checks &
+                          (check->everywhere ? core->started[group].passed_on_node : UINT8_MAX);
+        return is_check_obstacle(&result, excused & 1U << i, runs_group) ||
                (result.state == CHECK_STATE_UNKNOWN && !runs_group && check->type != CHECK_TRAP);
 }
 

@@ -3,6 +3,9 @@
 
 #include "daemon/core/core.h"
 
+/* A start, a restart or a maintenance page that ends within this time notifies nobody. */
+#define ROUTINE_OUTAGE_MAX span_s(20)
+
 /* Records whether the obstacle is present, and informs the state machine of any consequence. `text` describes
  * the obstacle, or why it has ended. The call is idempotent. */
 void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text);

@@ -400,9 +400,6 @@ static const char *remedy_for_failed_check(enum probe_reason reason)
         return NULL;
 }
 
-/* A restart or a maintenance page that ends within this time notifies nobody. */
-#define ROUTINE_OUTAGE_MAX span_s(20)
-
 static void raise_failed_check_problems(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct config_group *g = &core->config->group[group];

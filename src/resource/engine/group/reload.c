@@ -160,8 +160,11 @@ static bool replace_resource_list(struct resource_group *g, struct resource **li
                 else if (!kept)
                         resource_teardown_and_free(r);
         }
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < count; i++) {
                 g->resource[i] = list[i];
+                list[i]->is_addition =
+                        (fresh[i] ? g->state == GROUP_UP : list[i]->is_addition) && g->stop_queue_count == 0;
+        }
         g->count = count;
         g->has_no_ready_op = false;
         g->recover_from = group_first_missing_resource(g);

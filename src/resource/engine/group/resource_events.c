@@ -241,6 +241,7 @@ void group_on_resource_event(void *user, struct resource *r, enum resource_event
 {
         struct resource_group *g = user;
 
+        r->is_addition &= event != RESOURCE_EV_STARTED;
         if (event == RESOURCE_EV_INELIGIBLE)
                 text_copy(r->ineligible_message, sizeof(r->ineligible_message), message);
         /* Nothing would withdraw these conditions once a resource that a reload has removed is freed. */
