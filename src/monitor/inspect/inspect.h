@@ -88,6 +88,7 @@ struct program {
         json_t *directories;    /* {PATH: {content, evidence}} */
         json_t *units;          /* {UNIT: endpoint} */
         int64_t started_us;     /* When its oldest process started, in UTC; 0 if it has none. */
+        bool has_written;       /* One of its processes has written to a disk. Not determined for a unit. */
 };
 
 static inline const char *string_at(const json_t *array, size_t i)

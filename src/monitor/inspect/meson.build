@@ -8,6 +8,7 @@ helpers += {'haven-inspect': {
   'sources': files('backends.c', 'boot.c', 'config_test.c', 'containers.c', 'files.c', 'kernel.c', 'main.c', 'modules.c',
                    'names.c', 'needs.c', 'network.c', 'packages.c', 'paths.c', 'ports.c', 'probe.c', 'same.c', 'unit.c',
                    'inventory/connections.c', 'inventory/directories.c', 'inventory/installed.c', 'inventory/places.c', 'inventory/processes.c',
-                   'inventory/programs.c', 'inventory/scripts.c', 'inventory/search.c', 'inventory/software.c', 'inventory/state.c', 'inventory/stops.c'),
+                   'inventory/programs.c', 'inventory/scripts.c', 'inventory/search.c', 'inventory/software.c', 'inventory/state.c', 'inventory/stops.c',
+                   'inventory/writers.c'),
   'dependencies': [base, child_blocking, config, container, file_tree, heartbeat, jansson, mnl, raw_probe, sodium, systemd_headers],
 }}

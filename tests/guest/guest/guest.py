@@ -19,7 +19,7 @@ import signal
 import subprocess
 
 from lab import daemons, now, sweep, wait_for
-from lab.tools import run, tool
+from lab.tools import tool
 
 KERNEL = "linux.uml"
 INIT = os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "init")
@@ -43,6 +43,7 @@ class Guest:
     written through and not locked, so that guests can share them. `serial_to`: another guest that has not booted."""
 
     lossy_disks = ()  # see Machine.add_disk(); a guest's page cache ends with its kernel
+    wrap = ()  # a command that runs the kernel
 
     def __init__(self, lab, name, memory=128, serial_to=None, networks=None, modules=(), disks=()):
         self.lab, self.name, self.number = lab, name, len(lab.nodes) + 1
@@ -112,7 +113,7 @@ class Guest:
         if self.lab.networks[0] in self.address:
             words.append("GUEST_GATEWAY=" + self.lab.gateway(self.lab.networks[0]))
         with open(self.log_path(), "ab") as log:
-            command = ["ip", "netns", "exec", self.lab.room, "env", "LD_PRELOAD=" + tool("xstate.so"), KERNEL, *words]
+            command = ["ip", "netns", "exec", self.lab.room, "env", "LD_PRELOAD=" + tool("xstate.so"), *self.wrap, KERNEL, *words]
             self.kernel = subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL, pass_fds=fds,
                                            start_new_session=True)
 

@@ -70,6 +70,13 @@ def test_state_of_root_is_found_by_its_writes(server):
     assert "cannot load the unit absent.service" in server.sh(INSPECT + " --inventory absent", check=False).stderr
 
 
+def test_state_of_root_is_found_by_the_name_of_the_service(server):
+    server.sh("mkdir -p /var/lib/{shop,shop-tools} /var/spool/shop; echo x >/var/spool/shop/template")
+    start_script(server, "shop", "cd /var; sleep 0.1; echo x >lib/$(basename $0)/orders")
+    server.sh("echo x >/var/lib/shop-tools/x")
+    assert state(inventory(server, "shop")) == {"/var/lib/shop"}
+
+
 def test_numbered_journals_are_state_although_they_are_named_like_logs(server):
     start_script(server, "app", "cd /var; mkdir -p lib/{store,broker-logs/topic,daily} cache/index\n"
                  "exec 5>lib/store/000003.log 6>lib/broker-logs/topic/0000.log 7>lib/daily/20270103.log 8>cache/index/000003.log")

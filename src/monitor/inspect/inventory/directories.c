@@ -229,6 +229,47 @@ static void add_file(const struct examination *x, const char *file)
                 add_directory(*x, parent);
 }
 
+/* A store spreads its files over directories that are named by a hash or a date. */
+static bool is_shard_name(const char *name)
+{
+        return !name[strspn(name, "0123456789abcdef-")] &&
+               (strpbrk(name, "0123456789") || (strlen(name) <= 2 && strcmp(name, "db") != 0));
+}
+
+void inventory_remember_write(const struct program *p, const char *file)
+{
+        json_t *written = inspect_ensure_object(p->memory, "written");
+        size_t length = strlen(file);
+        char path[PATH_MAX];
+        bool climbs = true;
+
+        text_copy(path, sizeof(path), file);
+        for (char *slash; (slash = strrchr(path, '/'));) {
+                *slash = '\0';
+                if (access(PATH_FORMAT("%s/CACHEDIR.TAG", path), F_OK) == 0)
+                        return;
+                if (climbs && !inventory_is_system_directory(path) &&
+                    !text_has_word("/home /srv /var/www", path))
+                        length = strlen(path);
+                climbs = climbs && is_shard_name(basename(path));
+        }
+        if (json_object_size(written) < REMEMBERED_MAX)
+                json_object_set_new(written, PATH_FORMAT("%.*s", (int)length, file), json_true());
+}
+
+/* A service can compose the path of its state from its own name. */
+static void add_namesake_directories(struct examination x)
+{
+        const char *unit = json_get_string(x.program->unit, "Id"), *suffix = strrchr(unit, '.');
+
+        if (!suffix || !json_object_get(x.program->accounts, "root"))
+                return;
+        int length = (int)((strchr(unit, '@') ? strchr(unit, '@') : suffix) - unit);
+        x.evidence = EVIDENCE_NAMED;
+        add_directory(x, PATH_FORMAT("/var/lib/%.*s", length, unit));
+        add_directory(x, PATH_FORMAT("/var/spool/%.*s", length, unit));
+}
+
 static void add_unit_directories(struct examination x)
 {
         const json_t *unit = x.program->unit, *state = json_object_get(unit, "StateDirectory"),
@@ -275,7 +316,7 @@ static void add_paths(struct examination x, enum evidence evidence, json_t *path
         {
                 if (path[0] != '/' || !can_hold_state(evidence, path))
                         continue;
-                if (evidence == EVIDENCE_OPEN ||
+                if (evidence <= EVIDENCE_WRITTEN ||
                     (evidence == EVIDENCE_NAMED && !inspect_list_contains(x.program->argv, path)))
                         add_file(&x, path);
                 if (evidence != EVIDENCE_OPEN)
@@ -317,6 +358,7 @@ void inventory_find_directories(const struct inspection *in, struct program *p, 
         add_paths(x, EVIDENCE_WRITABLE, writable);
         add_paths(x, EVIDENCE_NAMED, p->paths);
         add_paths(x, EVIDENCE_NAMED, p->embedded_paths);
+        add_namesake_directories(x);
         add_home_directories(x);
         merge_directories(p);
 }

@@ -11,7 +11,7 @@
 struct program *inventory_take(struct inspection *in, size_t *ret_count);
 void inventory_free(struct inspection *in, struct program *programs, size_t count);
 
-/* processes.c. Fills in `accounts`, `open_files`, `sockets` and `started_us`. */
+/* processes.c. Fills in `accounts`, `open_files`, `sockets`, `started_us` and `has_written`. */
 void inventory_read_processes(struct program *p);
 /* Returns whether the owner or the group of the file lets one of these accounts write it. */
 bool inventory_is_writable_by(const json_t *accounts, const struct stat *st);
@@ -45,6 +45,7 @@ json_t *inventory_describe_packages(const struct inspection *in, const struct pr
 
 /* scripts.c. Returns {PATH: true} of the program's scripts that no package has, and adds the programs that they call to `paths`. */
 json_t *inventory_list_scripts(const struct inspection *in, struct program *p);
+bool inventory_is_script_name(const char *path);
 
 /* installed.c. Returns the member `installed` of the result. Requires inspect_files(). */
 json_t *inventory_list_installed(const struct inspection *in, const struct program *p);
@@ -64,11 +65,24 @@ bool inventory_is_journal_name(const char *name);
 bool inventory_is_system_directory(const char *path);
 
 /* search.c. Continues the search for the directories that the programs' accounts can write. Returns {PATH: true} of
- * those found so far, which belongs to the inspection. Requires inspect_files(). */
+ * those found so far, which belongs to the inspection. Also looks for the files that root has written. Requires
+ * inspect_files(). */
 json_t *inventory_search(struct inspection *in, const struct program *programs, size_t count);
+
+/* writers.c. Returns whether the program runs as root, and the kernel can show which files it has written. */
+bool inventory_can_find_writes(const struct program *p);
+/* Passes a file to inventory_remember_write() for the program that has written it. `at` is the file's directory. Returns
+ * false if the file is old or cannot be state, which is quick. Requires inventory_can_find_writes(). */
+bool inventory_attribute_file(const struct program *programs, size_t count, int at, const char *path);
+/* Returns whether the writer of a file that has changed at this time can be determined. */
+bool inventory_is_recent(int64_t time_us);
+/* Returns whether the files in this directory are no program's state, whoever writes them. */
+bool inventory_belongs_to_machine(const char *path);
 
 /* directories.c. Fills in `directories`. `writable` is the result of inventory_search(). */
 void inventory_find_directories(const struct inspection *in, struct program *p, json_t *writable);
+/* Makes the file's directory one of the program's, in this run and the later ones. */
+void inventory_remember_write(const struct program *p, const char *file);
 
 /* connections.c. Fills in `units`. Requires inspect_files(). */
 void inventory_find_units(const struct inspection *in, struct program *programs, size_t count);

@@ -167,6 +167,15 @@ static void read_start_time(struct program *p, const char *pid)
                 p->started_us = started;
 }
 
+/* The counter includes the children that have ended. */
+static bool has_written(const char *pid)
+{
+        char text[512];
+
+        return file_read_head(PATH_FORMAT("/proc/%s/io", pid), text, sizeof(text)) > 0 &&
+               !strstr(text, "\nwrite_bytes: 0\n");
+}
+
 static void read_process(struct sample *s, const char *pid)
 {
         char status[1024], uid[16];
@@ -178,6 +187,8 @@ static void read_process(struct sample *s, const char *pid)
                 return;
         json_object_set_new(s->users, uid, json_true());
         read_start_time(s->program, pid);
+        if (!s->program->unit && !s->program->has_written && strcmp(uid, "0") == 0)
+                s->program->has_written = has_written(pid);
         if (s->descriptors < DESCRIPTORS_MAX)
                 read_descriptors(s, pid);
         if (s->processes++ < MAPS_MAX)

@@ -29,6 +29,11 @@ struct script_search {
         json_t *found;
 };
 
+bool inventory_is_script_name(const char *path)
+{
+        return fnmatch(SCRIPT_NAMES, path, FNM_EXTMATCH) == 0;
+}
+
 /* Stores the path without symbolic links. */
 static bool resolve(const struct script_search *s, const char *name, char path[static PATH_MAX],
                     struct stat *ret_st)
@@ -88,7 +93,7 @@ static void add_script(const struct script_search *s, const char *name)
             (st.st_uid > 0 && st.st_uid < FIRST_LOGIN_UID) || inventory_is_transient(path) ||
             fnmatch(LOCAL_SOFTWARE, path, FNM_EXTMATCH) != 0 || json_object_get(s->found, path) ||
             file_read_all(path, SCRIPT_SIZE_MAX, &text) < 0 ||
-            (!text_starts_with(text, "#!") && fnmatch(SCRIPT_NAMES, path, FNM_EXTMATCH) != 0))
+            (!text_starts_with(text, "#!") && !inventory_is_script_name(path)))
                 return;
         json_object_set_new(s->found, path, json_true());
         add_called_programs(s, text);
@@ -103,7 +108,7 @@ static void add_directory(const struct script_search *s, const char *directory)
             glob(PATH_FORMAT("%s/{,app/,inc*/,lib/,src/}*.*", directory), GLOB_BRACE, NULL, &found) != 0)
                 return;
         for (char **path = found.gl_pathv; *path; path++)
-                if (fnmatch(SCRIPT_NAMES, *path, FNM_EXTMATCH) == 0)
+                if (inventory_is_script_name(*path))
                         add_script(s, *path);
         globfree(&found);
 }
@@ -128,7 +133,7 @@ static void add_file(const struct script_search *s, const char *path)
         struct stat st;
 
         if (inspect_stat(s->in, path, &st) && S_ISREG(st.st_mode) &&
-            (st.st_mode & S_IXUSR || fnmatch(SCRIPT_NAMES, path, FNM_EXTMATCH) == 0))
+            (st.st_mode & S_IXUSR || inventory_is_script_name(path)))
                 add_software(s, path);
 }
 
