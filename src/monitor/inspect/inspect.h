@@ -171,6 +171,7 @@ void inspect_files(struct inspection *in, struct program *p);
 void inspect_paths(struct inspection *in, const struct program *p); /* Requires inspect_files(). */
 void inspect_modules(struct inspection *in, const struct program *p);
 void inspect_packages(struct inspection *in, const struct program *p); /* Requires inspect_paths(). */
+void inspect_plugins(struct inspection *in, const struct program *p);  /* Requires inspect_packages(). */
 void inspect_access(struct inspection *in, const struct program *p);   /* Requires inspect_paths(). */
 /* Adds {PATH: package} for what an administrator or another package has put into the package's plugin directories. */
 void inspect_add_plugins(const struct inspection *in, const char *package, json_t *plugins);

@@ -169,6 +169,7 @@ static void inspect_programs(struct inspection *in)
                 inspect_access(in, p);
                 inspect_modules(in, p);
                 inspect_packages(in, p);
+                inspect_plugins(in, p);
                 inspect_needed_units(in, p, programs, count);
                 inspect_hosts(in, p);
                 if (!json_get_bool(p->group, "is_standby"))

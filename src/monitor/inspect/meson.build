@@ -6,7 +6,7 @@ monitor = declare_dependency(link_with: inspect_request_lib, dependencies: [moni
 
 helpers += {'haven-inspect': {
   'sources': files('backends.c', 'boot.c', 'config_test.c', 'containers.c', 'files.c', 'kernel.c', 'main.c', 'modules.c',
-                   'names.c', 'needs.c', 'network.c', 'packages.c', 'paths.c', 'ports.c', 'probe.c', 'same.c', 'unit.c',
+                   'names.c', 'needs.c', 'network.c', 'packages.c', 'paths.c', 'plugins.c', 'ports.c', 'probe.c', 'same.c', 'unit.c',
                    'inventory/connections.c', 'inventory/directories.c', 'inventory/installed.c', 'inventory/places.c', 'inventory/processes.c',
                    'inventory/programs.c', 'inventory/scripts.c', 'inventory/search.c', 'inventory/software.c', 'inventory/state.c', 'inventory/stops.c',
                    'inventory/writers.c'),

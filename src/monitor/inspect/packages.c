@@ -1,8 +1,6 @@
 /* Compares a program's packages with those on the group's owner. */
 #include "monitor/inspect/inventory/inventory.h"
 
-#include "base/cleanup.h"
-#include "base/directory.h"
 #include "base/path.h"
 #include "base/system/packages.h"
 #include "base/system/proc.h"
@@ -11,33 +9,7 @@
 #include <string.h>
 #include <time.h>
 
-#define UPDATE_TIME_S      86400 /* within which all nodes get an update, also from unattended-upgrades */
-#define PLUGIN_DIRECTORIES "addons extensions modules plugin plugins skins themes"
-#define PLUGINS_MAX        200
-
-void inspect_add_plugins(const struct inspection *in, const char *package, json_t *plugins)
-{
-        json_auto_t *directories = json_object();
-        const char *directory;
-        json_t *is_directory;
-        struct stat st;
-
-        packages_add_paths_named(package, PLUGIN_DIRECTORIES, directories);
-        json_object_foreach(directories, directory, is_directory)
-        {
-                if (json_is_false(is_directory) || !inventory_is_local(in, directory) ||
-                    lstat(directory, &st) == -1 || !S_ISDIR(st.st_mode))
-                        continue;
-                auto_closedir DIR *d = opendir(directory);
-                for (const struct dirent *e;
-                     json_object_size(plugins) < PLUGINS_MAX && (e = directory_next(d));) {
-                        const char *path = PATH_FORMAT("%s/%s", directory, e->d_name);
-                        if (e->d_name[0] != '.' && text_is_sanitized(path) &&
-                            !inventory_is_transient_name(e->d_name) && !json_object_get(directories, path))
-                                json_object_set_new(plugins, path, json_string(package));
-                }
-        }
-}
+#define UPDATE_TIME_S 86400 /* within which all nodes get an update, also from unattended-upgrades */
 
 static void describe_packages(struct inspection *in, const struct program *p)
 {
@@ -131,23 +103,6 @@ static void compare_package(struct inspection *in, const struct program *p, cons
         }
 }
 
-static void compare_plugins(struct inspection *in, const struct program *p)
-{
-        json_t *plugins = inspect_program_view(in, p, "plugins"), *unused;
-        const char *path;
-        struct stat st;
-
-        json_object_foreach(plugins, path, unused)
-        {
-                const char *package = json_get_string(plugins, path);
-                if (packages_get_state(package)[0] && !inspect_is_provided(in, path) &&
-                    lstat(path, &st) == -1)
-                        inspect_report(in, "service-file-differs", p, PATH_FORMAT("file %s", path),
-                                       "%s has this plugin of %s on %s, but it does not exist on %s",
-                                       p->object, package, json_get_string(p->group, "owner"), in->self);
-        }
-}
-
 void inspect_packages(struct inspection *in, const struct program *p)
 {
         json_t *is_complete;
@@ -160,5 +115,4 @@ void inspect_packages(struct inspection *in, const struct program *p)
         {
                 compare_package(in, p, name, json_is_true(is_complete));
         }
-        compare_plugins(in, p);
 }

@@ -269,6 +269,22 @@ def test_local_scripts_authorities_and_access_to_same_are_compared(servers):
     assert len(c["alpha"].status()["problems"]) == 5
 
 
+UNPACKED = """mkdir -p /usr/local/shop/{bin,lib/plugins/{cart,search,__pycache__}} /var/www/blog/content/themes/dark
+cd /usr/local; mkdir -p other/plugins/x; cp /usr/bin/sleep shop/bin/shopd; touch shop/lib/plugins/{pay.jar,pay.jar.bak,.index}"""
+
+
+def test_plugins_of_software_without_a_package_are_compared(servers):
+    c = servers(units={"shop": "[Service]\nExecStart=/usr/local/shop/bin/shopd infinity\n"}, prepare=UNPACKED, timing=CALM, groups=[
+        group("app", "service shop { }", """process blog { command = "/bin/sh -c 'sleep infinity' /var/www/blog" }""")])
+    c.start(timeout=120)
+    c["beta"].sh("cd /usr/local; rm -r other/plugins/x shop/lib/plugins/{cart,pay.jar*,.index,__pycache__} /var/www/blog/content/themes\n"
+                 "mkdir shop/lib/plugins/unused")
+    wait_exactly(c, {"service-file-differs file " + path for path in (
+        "/usr/local/shop/lib/plugins/cart", "/usr/local/shop/lib/plugins/pay.jar", "/var/www/blog/content/themes/dark")})
+    c["beta"].sh("cd /usr/local/shop/lib/plugins; mkdir -p cart /var/www/blog/content/themes/dark; touch pay.jar")
+    wait_exactly(c, set())
+
+
 def test_a_wrong_clock_is_reported(cluster):
     c = cluster(timing=CALM)
     clock = c.machine("beta").directory + "/wallclock"

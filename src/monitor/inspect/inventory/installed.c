@@ -36,6 +36,14 @@ static bool cut_to_root(char *path)
         return false;
 }
 
+bool inventory_is_local_software(const char *path)
+{
+        char root[PATH_MAX];
+
+        text_copy(root, sizeof(root), path);
+        return fnmatch("/usr/lib/*-linux-*", path, FNM_PATHNAME) != 0 && cut_to_root(root);
+}
+
 static int stop_at_file(const char *path, const struct stat *st, int type, struct FTW *position)
 {
         return type == FTW_F || type == FTW_SL;

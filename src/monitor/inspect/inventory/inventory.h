@@ -49,6 +49,8 @@ bool inventory_is_script_name(const char *path);
 
 /* installed.c. Returns the member `installed` of the result. Requires inspect_files(). */
 json_t *inventory_list_installed(const struct inspection *in, const struct program *p);
+/* Returns whether the directory is in a place for software that an administrator unpacks, and belongs to one application. */
+bool inventory_is_local_software(const char *path);
 
 /* places.c. Fills in `replicated` and `foreign` of the inspection. */
 void inventory_read_places(struct inspection *in);

@@ -1,5 +1,6 @@
-"""dpkg can install a package that writes to a mirrored directory on a standby, and the replica keeps the primary's files."""
+"""dpkg and rpm can install a package that writes to a mirrored directory on a standby, and the replica keeps the primary's files."""
 import os
+import shutil
 
 import pytest
 
@@ -54,6 +55,35 @@ def test_upgrade_on_the_standby_succeeds_and_changes_no_replica(servers, prepare
     wait_healthy(c)
     alpha.sh("dpkg -i /var/tmp/app2.deb; haven mirror wait")
     assert beta.sh("cat /var/lib/app/README").stdout == "2\n"
+
+
+# The hook is installed outside the directories that a machine of the lab has for itself.
+RPMS = r"""mkdir -p /etc/rpm; echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros; export HOME=/var/tmp; cd /var/tmp
+for version in 1 2; do
+    printf '%s\n' 'Name: app' "Version: $version" 'Release: 1' 'Summary: s' 'License: MIT' 'BuildArch: noarch' %description %install \
+        'mkdir -p %{buildroot}/var/lib/app %{buildroot}/etc; echo %{version} | tee %{buildroot}/var/lib/app/README %{buildroot}/etc/app' \
+        %pre 'mkdir -p /var/lib/app; cd /var/lib/app; rm -f upload; chown -R daemon .' %files /var/lib/app/README /etc/app >app.spec
+    rpmbuild -bb --define '_rpmfilename app%%{VERSION}.rpm' --define '_rpmdir /var/tmp' app.spec
+done
+rpm -i --nodeps app1.rpm
+"""
+
+
+@pytest.mark.skipif(not shutil.which("rpmbuild"), reason="rpm is not installed")
+def test_upgrade_with_rpm_on_the_standby_succeeds_and_changes_no_replica(servers):
+    c = start(servers, RPMS)
+    alpha, beta = c["alpha"], c["beta"]
+    mounts = beta.sh(MOUNTS).stdout
+    for name, server in c.server.items():
+        c[name].sh("cp %s/usr/lib/rpm/macros.d/macros.haven /etc/rpm || true" % server.root)
+    assert beta.sh("(rpm -qi app; rpm --verify app; rpm -E %_netsharedpath) >/dev/null || true; " + MOUNTS).stdout == mounts
+    beta.sh("rpm -Uvh --nodeps /var/tmp/app2.rpm")
+    wait_for(lambda: beta.sh(MOUNTS).stdout == mounts, 30, "the overlay is removed")
+    assert beta.sh("rpm -q app; cat /etc/app").stdout == "app-2-1.noarch\n2\n"
+    assert beta.sh(LIST).stdout == alpha.sh(LIST).stdout
+    alpha.sh("rpm -U --nodeps /var/tmp/app2.rpm; haven mirror wait")
+    assert beta.sh("cat /var/lib/app/README").stdout == "2\n"
+    wait_healthy(c)
 
 
 @pytest.mark.parametrize("crashes", [False, True], ids=["running", "crashed"])
