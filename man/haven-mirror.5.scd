@@ -322,6 +322,10 @@ _/etc/dpkg/dpkg.cfg.d/haven_ therefore has the directory covered with a writable
 discarded, except in excluded directories. The mirrored files change when the package is upgraded on the active node. If a package ships
 files in the directory, upgrade or reinstall it once on that node.
 
+For rpm, _/usr/lib/rpm/macros.d/macros.haven_ does the same when rpm expands *%\_netsharedpath*. If you define that macro yourself, append
+the value from this file. The hook acts for *rpm*, *dnf*, *yum* and *zypper*, except in their usual queries, and is tested with rpm 4.18
+alone. With another program that uses librpm, move the group to the node before the upgrade.
+
 Replication continues below the overlay, but local programs might see older files, and *haven mirror* cannot verify or restore files on that
 node. If the node takes over, the overlay is removed at once, and the installation might have to be repeated. A program that has kept the
 overlay raises *mirror-program-read-only*. The overlay requires overlayfs, and is not used on a receiver.

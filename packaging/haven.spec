@@ -196,6 +196,7 @@ fi
 %dir %{_libexecdir}/haven
 %{_libexecdir}/haven/haven-mirror
 %{_unitdir}/haven-mirror.service
+%{_rpmmacrodir}/macros.haven
 %{firewalld_services}/haven-mirror.xml
 
 %files witness

@@ -17,6 +17,10 @@ if get_option('prefix').startswith('/usr')
     install_data(configure_file(input: 'dpkg-hook.in', output: 'dpkg-hook', configuration: {'libexecdir': libexecdir}),
                  rename: 'haven', install_dir: '/etc/dpkg/dpkg.cfg.d')
   endif
+  if 'haven-mirror' in helpers
+    install_data(configure_file(input: 'rpm-hook.in', output: 'rpm-hook', configuration: {'libexecdir': libexecdir}),
+                 rename: 'macros.haven', install_dir: '/usr/lib/rpm/macros.d')
+  endif
   # AppArmor's abstraction "base" lets mysqld load libraries from /usr/lib, but not from libexec or /usr/local.
   if 'haven-preload-mysql' in plugins
     shared_module('haven-preload-mysql', name_prefix: '',

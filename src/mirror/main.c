@@ -4,6 +4,7 @@
 #include "mirror/main_internal.h"
 
 #include "base/log.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "mirror/apply/in_place.h"
 #include "mirror/backlog.h"
@@ -487,6 +488,8 @@ int main(int argc, char **argv)
         log_open("haven-mirror", true, LOG_LEVEL_INFO);
         if (argc == 2 && strcmp(argv[1], "--dpkg-hook") == 0)
                 return scratch_hook_main();
+        if (argc == 2 && strcmp(argv[1], "--rpm-hook") == 0)
+                return proc_may_change_rpm_packages(getppid()) ? scratch_hook_main() : EXIT_SUCCESS;
         if (argc != 1 || getsockopt(MIRROR_IPC_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET)
                 return receiver_main(argc, argv);

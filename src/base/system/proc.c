@@ -8,8 +8,15 @@
 #include "base/path.h"
 #include "base/text.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
+
+#define RPM_PROGRAMS "rpm dnf dnf5 dnf-automatic yum zypper"
+#define RPM_QUERIES  "@(-*([a-z])[qV]*([a-zA-Z])|-[EK]|--@(checksig|eval*|query|showrc|verify))"
+#define FRONT_END_QUERIES                                                                                    \
+        "@(check-update|info|list|list-*|makecache|needs-restarting|repolist|repoquery|search|updateinfo)"
 
 pid_t proc_next_pid(DIR *proc)
 {
@@ -32,10 +39,23 @@ bool proc_is_package_manager_running(void)
         char name[32];
 
         for (pid_t pid; (pid = proc_next_pid(proc));)
-                if (proc_read_name(pid, name, sizeof(name)) &&
-                    text_has_word("dpkg rpm dnf dnf5 dnf-automatic yum zypper", name))
+                if (proc_read_name(pid, name, sizeof(name)) && text_has_word("dpkg " RPM_PROGRAMS, name))
                         return true;
         return false;
+}
+
+bool proc_may_change_rpm_packages(pid_t pid)
+{
+        char name[32], words[4096];
+
+        if (!proc_read_name(pid, name, sizeof(name)) || !text_has_word(RPM_PROGRAMS, name))
+                return false;
+        const char *query = strcmp(name, "rpm") == 0 ? RPM_QUERIES : FRONT_END_QUERIES;
+        ssize_t n = file_read_head(PATH_FORMAT("/proc/%d/cmdline", pid), words, sizeof(words));
+        for (ssize_t at = 0; at < n; at += (ssize_t)strlen(words + at) + 1)
+                if (fnmatch(query, words + at, FNM_EXTMATCH) == 0)
+                        return false;
+        return true;
 }
 
 char proc_read_state(pid_t pid, pid_t *ret_parent)

@@ -20,3 +20,5 @@ int proc_next_socket(DIR *descriptors, unsigned *ret_inode);
 
 /* Returns whether packages are being installed. apt runs dpkg several times, with pauses in between. */
 bool proc_is_package_manager_running(void);
+/* Returns whether the process is rpm or one of its front ends, and its command is not known to be a query. */
+bool proc_may_change_rpm_packages(pid_t pid);

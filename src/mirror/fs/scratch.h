@@ -1,4 +1,4 @@
-/* Lets dpkg write to a replica's directory without changing the replica (mirror rule M47).
+/* Lets dpkg and rpm write to a replica's directory without changing the replica (mirror rule M47).
  *
  * While packages are installed, an overlay in memory covers the write-protected tree: the *scratch layer*. It is
  * discarded afterward. haven-mirror itself keeps writing through its private mount. */
@@ -7,7 +7,7 @@
 #include "base/system/mount_table.h"
 #include "mirror/request/request.h"
 
-/* The main function of dpkg's hook, which asks all mirrors of this node for a scratch layer. Returns the exit status. */
+/* The main function of the hooks, which ask all mirrors of this node for a scratch layer. Returns the exit status. */
 int scratch_hook_main(void);
 /* Answers the hook after the next scratch_update(). */
 void scratch_handle_request(struct mirror_request *r);

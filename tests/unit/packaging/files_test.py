@@ -23,7 +23,7 @@ def expand(path):
     options = {option["name"]: option["value"] for option in introspect("buildoptions")}
     macros = {"_" + name: options[name] for name in ("sbindir", "libdir", "libexecdir", "datadir", "mandir", "includedir")}
     macros |= {"_unitdir": options["systemd-units"] or "lib/systemd/system", "firewalld_services": "lib/firewalld/services"}
-    macros |= {"_sysconfdir": "/etc", "preload_dir": "/usr/lib/haven"}
+    macros |= {"_sysconfdir": "/etc", "preload_dir": "/usr/lib/haven", "_rpmmacrodir": "/usr/lib/rpm/macros.d"}
     return re.sub(r"%\{(\w+)\}", lambda match: os.path.join(options["prefix"], macros[match[1]]), path)
 
 

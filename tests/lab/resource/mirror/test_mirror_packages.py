@@ -75,7 +75,7 @@ def test_upgrade_with_rpm_on_the_standby_succeeds_and_changes_no_replica(servers
     alpha, beta = c["alpha"], c["beta"]
     mounts = beta.sh(MOUNTS).stdout
     for name, server in c.server.items():
-        c[name].sh("cp %s/usr/lib/rpm/macros.d/macros.haven /etc/rpm || true" % server.root)
+        c[name].sh("cp %s/usr/lib/rpm/macros.d/macros.haven /etc/rpm" % server.root)
     assert beta.sh("(rpm -qi app; rpm --verify app; rpm -E %_netsharedpath) >/dev/null || true; " + MOUNTS).stdout == mounts
     beta.sh("rpm -Uvh --nodeps /var/tmp/app2.rpm")
     wait_for(lambda: beta.sh(MOUNTS).stdout == mounts, 30, "the overlay is removed")
