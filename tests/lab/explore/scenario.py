@@ -29,7 +29,9 @@ SETTINGS = {
     "editor": ["Linux", "Linux", "Linux", "Windows"],
 }
 # What can run on the simulated clock. etcd is a Go program, and the providers' servers are threads that keep the real time.
-SIMULATED_SETTINGS = {**SETTINGS, "arbiter": ["witness", "none", "ping", "disk", "fence"], "provider": ["none"]}
+# Heartbeats take half of the processor time, so the profiles with short intervals are rare.
+SIMULATED_SETTINGS = {**SETTINGS, "arbiter": ["witness", "none", "ping", "disk", "fence"], "provider": ["none"],
+                      "timing": ["dead = 3s", "profile = auto"] * 3 + ["profile = default", "profile = wan"] * 6 + ["profile = fast"]}
 SIMULATED_WORKLOADS = ["everywhere", "process", "warm"]
 QUIET_TIME = 7200
 WAITS = [0, 0.3, 1, 4, 12, "judge", "judge", "judge", "judge"]

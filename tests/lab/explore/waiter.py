@@ -16,11 +16,12 @@ def count_acknowledged(connection):
 
 
 class Waiter:
-    """`current` is (time of its opening, socket) of the connection that waits, or None. A new one follows when the server ends it."""
+    """`current` is (time of its opening, socket) of the connection that waits, or None. A new one follows when the server ends it.
+    `ended_at` has those times."""
 
     def __init__(self, machine, workload):
-        self.machine, self.workload, self.current = machine, workload, None
-        self.ends = Event()
+        self.machine, self.workload, self.current, self.ended_at = machine, workload, None, []
+        self.ends, self.given_up = Event(), None
         threading.Thread(target=self.run, daemon=True).start()
         machine.lab.stopping.append(self.stop)
 
@@ -32,6 +33,7 @@ class Waiter:
                     self.current = now(), connection
                     while not self.ends.is_set() and connection.recv(4096):
                         pass
+                    self.ended_at += [now()] * (self.current is not self.given_up)
             except OSError:
                 pass
             self.current = None
@@ -41,7 +43,7 @@ class Waiter:
         self.reconnect()
 
     def reconnect(self):
-        current = self.current
+        current = self.given_up = self.current
         try:
             if current:
                 current[1].shutdown(socket.SHUT_RDWR)
