@@ -164,6 +164,14 @@ static void drop_least_important_notification(struct alert_queue *queue)
         alert_state_erase(queue->alert_state, victim->key, wall_clock_seconds());
 }
 
+bool alert_queue_knows(const struct alert_queue *queue, const char *id)
+{
+        uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id);
+
+        return alert_state_get(queue->alert_state, key) != NULL ||
+               alert_state_is_erased(queue->alert_state, key);
+}
+
 void alert_queue_put(struct alert_queue *queue, int alert, struct notification n, const char *id)
 {
         const struct config_alert *a = &queue->config->alert[alert];
@@ -174,8 +182,7 @@ void alert_queue_put(struct alert_queue *queue, int alert, struct notification n
         text_format(unique, sizeof(unique), "%s %s %lld.%u", a->name, queue->config->node[queue->self].name,
                     (long long)n.wall_us, ++queue->counter);
         uint64_t key = alert_state_key(ALERT_RECORD_NOTIFICATION, id ? id : unique);
-        if (alert_state_get(queue->alert_state, key) != NULL ||
-            alert_state_is_erased(queue->alert_state, key))
+        if (alert_queue_knows(queue, id ? id : unique))
                 return;
         text_copy(n.alert, sizeof(n.alert), a->name);
         text_sanitize(n.summary);

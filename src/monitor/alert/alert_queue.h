@@ -64,6 +64,8 @@ void alert_queue_add(struct alert_queue *queue, int alert, unsigned on, const ch
 /* Like alert_queue_add(), but takes a prepared notification. Sets its alert, its time and, if that is
  * empty, its node. */
 void alert_queue_put(struct alert_queue *queue, int alert, struct notification n, const char *id);
+/* Returns whether a notification with this ID is queued, or has been delivered. */
+bool alert_queue_knows(const struct alert_queue *queue, const char *id);
 /* Returns true if the alert's `for` setting selects `subject`. */
 bool alert_matches_subject(const struct config_alert *a, const char *subject);
 /* Queues a notification about a node or a group for every alert that subscribes to it. */

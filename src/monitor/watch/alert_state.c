@@ -53,6 +53,8 @@ struct alert_state {
         size_t count, capacity;
         struct alert_record **record; /* Sorted by key. */
         struct peer_sync_state peer[ALERT_STATE_PEERS_MAX];
+        alert_record_lost_fn *on_lost;
+        void *user;
 };
 
 struct alert_state *alert_state_new(uint32_t author, uint64_t instance)
@@ -341,6 +343,46 @@ static bool are_records_valid(struct reader r)
         return true;
 }
 
+void alert_state_on_lost_write(struct alert_state *state, alert_record_lost_fn *on_lost, void *user)
+{
+        state->on_lost = on_lost;
+        state->user = user;
+}
+
+static void report_lost_write(const struct alert_state *state, enum alert_record_type type,
+                              const uint8_t *bytes, size_t n)
+{
+        if (state->on_lost != NULL && n > 0)
+                state->on_lost(state->user, type, bytes, n);
+}
+
+/* Of two versions that were written apart, the older one is reported: by its receiver, or else by the node that
+ * replaces it before it was sent. */
+static void merge_record(struct alert_state *state, int8_t from, const struct alert_record *record,
+                         const uint8_t *value, alert_record_changed_fn *on_changed, void *user)
+{
+        const struct alert_record *old = find_record(state, record->key);
+        uint8_t unsent[ALERT_STATE_VALUE_MAX];
+        size_t unsent_size = 0;
+
+        if (!is_newer_record(record, old)) {
+                if (is_newer_record(old, record))
+                        report_lost_write(state, record->type, value, record->size);
+                return;
+        }
+        if (old == NULL && state->count >= ALERT_STATE_RECORDS_MAX)
+                return;
+        if (old != NULL && from >= 0 && old->author != record->author &&
+            !alert_state_peer_has_record(state, old->key, from)) {
+                unsent_size = old->size;
+                memcpy(unsent, old->bytes, unsent_size);
+        }
+        const struct alert_record *fresh = store_record(state, record, value, from);
+        if (fresh != NULL && on_changed != NULL)
+                on_changed(user, fresh);
+        report_lost_write(state, record->type, unsent, unsent_size);
+}
+
 static void merge_records(struct alert_state *state, int8_t from, struct reader *r,
                           alert_record_changed_fn *on_changed, void *user)
 {
@@ -348,16 +390,9 @@ static void merge_records(struct alert_state *state, int8_t from, struct reader 
         const uint8_t *value;
 
         while (reader_remaining(r) > 0 && decode_record(r, &record, &value)) {
-                const struct alert_record *old = find_record(state, record.key);
-
                 if (record.clock > state->clock)
                         state->clock = record.clock;
-                if (!is_newer_record(&record, old) ||
-                    (old == NULL && state->count >= ALERT_STATE_RECORDS_MAX))
-                        continue;
-                const struct alert_record *fresh = store_record(state, &record, value, from);
-                if (fresh != NULL && on_changed != NULL)
-                        on_changed(user, fresh);
+                merge_record(state, from, &record, value, on_changed, user);
         }
 }
 

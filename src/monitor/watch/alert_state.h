@@ -105,6 +105,10 @@ size_t alert_state_encode_update(struct alert_state *state, int peer, uint8_t *b
 /* Called for each record that an update message from a peer has changed. The callback may write to the alert
  * state. */
 typedef void alert_record_changed_fn(void *user, const struct alert_record *record);
+/* Called with the value of a record that has lost to a version whose writer may not have known it. The callback
+ * may write to the alert state. */
+typedef void alert_record_lost_fn(void *user, enum alert_record_type type, const uint8_t *bytes, size_t n);
+void alert_state_on_lost_write(struct alert_state *state, alert_record_lost_fn *on_lost, void *user);
 /* Merges the records of an update message from `peer` into the local alert state. Returns 0, or -EBADMSG
  * without changing anything. */
 int alert_state_merge_update(struct alert_state *state, int peer, const uint8_t *bytes, size_t n,

@@ -4,7 +4,7 @@ import re
 import pytest
 
 from lab import SerialCable, now, sleep, wait_for
-from lab.alerts import AFTERMATH, recorder
+from lab.alerts import AFTERMATH, Pager, recorder
 from lab.haven import group_text, haven_program, run
 from lab.health import DETECTION, wait_cleared, wait_healthy, wait_problem
 from lab.probe import ECHO_PORT, start_echo
@@ -258,6 +258,19 @@ def test_node_with_only_a_serial_line_to_the_leader_reports_what_it_sees(lab, cl
     lab.cut(c.machine(first))
     subject, body = post.wait(1, "the mail from the other node", DETECTION)[0][:2]
     assert leader(c) == first and "link" in body and "runs on " in subject
+
+
+@pytest.mark.parametrize("cut", ["alpha", "beta"])
+def test_incidents_that_both_sides_have_recorded_are_closed(lab, cluster, cut):
+    """The serial line keeps one leader, but each node updates its own copy of the incidents. Only one of them reaches the pager."""
+    cable, pager = SerialCable(lab, "alpha", "beta"), Pager(lab)
+    c = start(cluster(arbiter="none", links={n: "serial = %s" % cable.end[n] for n in ("alpha", "beta")}, extra=pager.section))
+    lab.cut(c.machine(cut))
+    sleep(70)
+    assert pager.open()
+    lab.plug(c.machine(cut))
+    sleep(180)
+    assert pager.open() == []
 
 
 def test_outage_is_repeated_escalated_and_acknowledged(lab, cluster, post):

@@ -24,6 +24,8 @@
 #define BRIEF_FAILURES_MAX span_s(3600) /* How long unconfirmed failures can prolong flapping. */
 #define LASTING_FAILURE    span_s(60)   /* A flapping object that stays down this long is reported again. */
 
+#define NOTIFICATION_ID_SIZE 128
+
 /* The notification of a failure, and the kinds of the events of the failure and the recovery. */
 struct incident_type {
         unsigned failure;
@@ -575,16 +577,22 @@ static struct notification compose(const struct monitoring *mon, const struct cl
         return n;
 }
 
-/* Queues a notification with an ID that is the same on every node. */
+/* The ID of a notification is the same on every node. */
+static void format_id(const struct monitoring *mon, const struct cluster_incident *i, int alert,
+                      unsigned type, char id[static NOTIFICATION_ID_SIZE])
+{
+        text_format(id, NOTIFICATION_ID_SIZE, "%s %u %llx %lld %lld.%u", mon->core->config->alert[alert].name,
+                    type, (unsigned long long)incident_key(&i->problem), (long long)i->problem.since_us,
+                    (long long)i->state.transition_at[0].us, i->state.notify_state[alert].reminder_count);
+}
+
 static void send_notification(struct monitoring *mon, const struct cluster_incident *i, int alert,
                               unsigned type)
 {
         const struct config_alert *a = &mon->core->config->alert[alert];
-        char id[128];
+        char id[NOTIFICATION_ID_SIZE];
 
-        text_format(id, sizeof(id), "%s %u %llx %lld %lld.%u", a->name, type,
-                    (unsigned long long)incident_key(&i->problem), (long long)i->problem.since_us,
-                    (long long)i->state.transition_at[0].us, i->state.notify_state[alert].reminder_count);
+        format_id(mon, i, alert, type, id);
         if (type & config_alert_get_types(a) || (type && config_alert_reports_all_incidents(a)))
                 alert_queue_put(mon->alert_queue, alert, compose(mon, i, type), id);
 }
@@ -671,6 +679,48 @@ static void announce(struct monitoring *mon, struct cluster_incident *i)
                     !a->body && !config_alert_follows_groups(a))
                         send_moves(mon, i, k);
         }
+}
+
+/* --- Incidents that were updated on both sides of a partition --- */
+
+static bool has_queued_end(const struct monitoring *mon, struct cluster_incident i, int alert)
+{
+        char up[NOTIFICATION_ID_SIZE], resolved[NOTIFICATION_ID_SIZE];
+
+        i.state.notify_state[alert].reminder_count = 0;
+        format_id(mon, &i, alert, ALERT_UP, up);
+        format_id(mon, &i, alert, ALERT_RESOLVED, resolved);
+        return alert_queue_knows(mon->alert_queue, up) || alert_queue_knows(mon->alert_queue, resolved);
+}
+
+void monitoring_on_lost_write(void *user, enum alert_record_type type, const uint8_t *bytes, size_t n)
+{
+        struct monitoring *mon = user;
+        struct cluster_incident lost;
+        bool owes_end = false;
+
+        if (type != ALERT_RECORD_INCIDENT ||
+            !cluster_incident_decode(bytes, n, mon->core->config, wall_now(), &lost))
+                return;
+        struct cluster_incident i = load(mon, &lost.problem);
+        for (int k = 0; k < (int)mon->core->config->alert_count; k++) {
+                if (!lost.state.notify_state[k].notified || i.state.notify_state[k].notified ||
+                    has_queued_end(mon, lost, k))
+                        continue;
+                i.state.notify_state[k] =
+                        (struct incident_notify_state){.notified = true,
+                                                       .uncheckable = true,
+                                                       .notified_at = lost.state.notify_state[k].notified_at};
+                owes_end = true;
+        }
+        if (owes_end && !i.failing && !i.wait_until.us) {
+                i.problem = lost.problem;
+                text_copy(i.kind, sizeof(i.kind), lost.kind);
+                i.wait_until =
+                        instant_add(wall_now(), CONSEQUENCE_GRACE); /* The failure may still be confirmed. */
+        }
+        if (owes_end)
+                store(mon, &i);
 }
 
 /* --- The periodic update --- */

@@ -493,8 +493,10 @@ int core_watch_open(struct core *core)
         mon->alert_state = alert_state_new(core->config->node[core->self].id, instance);
         mon->watches = watches_new(core->config);
         int error = mon->tick && mon->alert_state && mon->watches ? build_check_ids(mon) : -ENOMEM;
-        if (!error)
+        if (!error) {
+                alert_state_on_lost_write(mon->alert_state, monitoring_on_lost_write, mon);
                 error = monitoring_open_file(mon);
+        }
         if (!error)
                 error = path_find_program("haven-alert", program);
         if (!error)

@@ -124,6 +124,8 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
 void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n);
 /* Records that an older release has reported the problem, unless it has an incident. */
 void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p);
+/* Keeps that an alert has reported an incident, so that it gets the end too. An alert_record_lost_fn. */
+void monitoring_on_lost_write(void *user, enum alert_record_type type, const uint8_t *bytes, size_t n);
 bool monitoring_is_announced(const struct monitoring *mon, const struct problem *p);
 /* Returns whether the suppression covers an open incident of the cluster. */
 bool monitoring_covers_incident(const struct monitoring *mon, const struct watch_suppression *mark);
