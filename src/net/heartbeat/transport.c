@@ -17,6 +17,8 @@ static_assert(WINDOW_LINKS_MAX == LINKS_MAX, "a window for every link");
 
 /* The minimum interval between reports of rejected packets, so that a flood of them does not fill the log. */
 #define REJECTION_LOG_INTERVAL span_s(60)
+#define SMALL_PACKET_MAX       1200 /* A UDP payload that passes any IPv6 path. */
+#define LARGE_PACKET_INTERVAL  span_s(2)
 
 static const struct medium_ops *const medium_types[] = {&medium_udp, &medium_serial, &medium_disk_relay};
 #define MEDIUM_COUNT ARRAY_SIZE(medium_types)
@@ -28,6 +30,7 @@ struct transport_peer {
         struct transport_link_stats link[LINKS_MAX];
         struct key_choice key;
         struct size_test size_test;
+        instant large_allowed_at[LINKS_MAX]; /* see may_extend_heartbeat() */
 };
 
 struct transport {
@@ -392,6 +395,22 @@ static bool prepare_size_test_section(struct transport *t, int node, const struc
                size_test_next_section(&t->peer[node].size_test, instant_now(), t->test_padding, ret_section);
 }
 
+/* On a link that drops large packets, piggybacked data must cost only an occasional heartbeat. The data is still
+ * tried, because it is smaller than the test packet. */
+static bool may_extend_heartbeat(struct transport *t, int node, int link, size_t size)
+{
+        struct transport_peer *p = &t->peer[node];
+
+        if (size == 0 || !t->link[link].allows_piggyback)
+                return false;
+        if (size <= SMALL_PACKET_MAX || size_test_dropped_packet_size(&p->size_test, link) == 0)
+                return true;
+        if (!instant_reached(instant_now(), p->large_allowed_at[link]))
+                return false;
+        p->large_allowed_at[link] = instant_add(instant_now(), LARGE_PACKET_INTERVAL);
+        return true;
+}
+
 int transport_send(struct transport *t, int node, const struct message *message)
 {
         /* Do not use t->body, because the caller may be a receive hook that is still reading it. */
@@ -417,7 +436,7 @@ int transport_send(struct transport *t, int node, const struct message *message)
                 if (!is_link_shared(t, node, link))
                         continue;
                 struct medium *m = t->link[link].medium;
-                bool heavy = total_size > 0 && t->link[link].allows_piggyback;
+                bool heavy = may_extend_heartbeat(t, node, link, total_size);
                 int error = m->ops->send(m, node, link, heavy ? t->extended : t->packet,
                                          heavy ? total_size : (size_t)n);
                 struct transport_link_stats *l = &t->peer[node].link[link];

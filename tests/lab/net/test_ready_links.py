@@ -2,7 +2,9 @@
 import os
 import time
 
-from lab import now
+import pytest
+
+from lab import now, sleep
 from lab.haven import CALM, NO_DEATH, group_text, haven_program
 from lab.health import DETECTION, problems, wait_healthy, wait_problem
 from lab.tools import run
@@ -56,6 +58,20 @@ def test_a_link_that_drops_large_packets(lab, pair):
         assert node.status()["refused"] == []
     lab.heal()
     wait_healthy(c)
+
+
+@pytest.mark.simulated
+def test_pending_alerts_do_not_cost_the_lease_on_links_that_drop_large_packets(lab, cluster):
+    """The notifications travel in heartbeats, and are sent again until they arrive."""
+    refusing = "".join('alert exec { name = a%d  command = "/usr/bin/false %d" }\n' % (i, i) for i in range(4))
+    c = cluster(arbiter="none", extra=refusing)
+    c.start()
+    lab.lossy(100, larger_than=1300)
+    sleep(90)
+    assert c["alpha"].status()["alerts"]["waiting"] >= 4
+    before = [node.log().count("node-down") for node in c.running()]
+    sleep(60)
+    assert [node.log().count("node-down") for node in c.running()] == before
 
 
 def test_many_groups_on_a_path_without_fragments(lab, cluster):
