@@ -713,6 +713,20 @@ static void form_batch(struct alert_destination *dest, const struct alert_pendin
         dest->known_sequence = alert_state_sequence(dest->queue->alert_state);
 }
 
+/* A connection that was delayed by a network fault could otherwise report a failure after another node has reported
+ * its end. A program is left to finish. */
+static void abort_if_delivered_elsewhere(struct alert_destination *dest, const struct config_alert *a)
+{
+        for (size_t i = 0; i < dest->count; i++)
+                if (alert_state_get(dest->queue->alert_state, dest->batch[i]))
+                        return;
+        if (dest->delivery == NULL || a->argv)
+                return;
+        delivery_abort(dest->delivery);
+        dest->delivery = NULL;
+        dest->count = 0;
+}
+
 /* Starts a delivery to the destination `dest` if one is due. Returns the time until the next delivery is due, or
  * zero if no timer is needed. */
 static span deliver_if_due(struct alert_destination *dest, const struct config_alert *a)
@@ -723,6 +737,7 @@ static span deliver_if_due(struct alert_destination *dest, const struct config_a
         struct notification unused[DELIVERY_BATCH_MAX];
         size_t most = MIN(delivery_max_batch_size(a), dest->batch_limit ? dest->batch_limit : SIZE_MAX);
 
+        abort_if_delivered_elsewhere(dest, a);
         if (dest->delivery != NULL)
                 return SPAN_ZERO;
         if (!has_turn(dest, a, now))

@@ -353,8 +353,13 @@ static void delivery_free(struct delivery *d)
 
 void delivery_abort(struct delivery *d)
 {
-        child_signal(d->child, SIGKILL);
-        child_detach(d->child);
+        /* The user's program can hang in the kernel, and must not keep haven-core from exiting. */
+        if (d->program) {
+                child_signal(d->child, SIGKILL);
+                child_detach(d->child);
+        } else {
+                child_abandon_and_kill(d->child, 0);
+        }
         delivery_free(d);
 }
 

@@ -529,6 +529,22 @@ static void gathered_notifications_stay_one_message(void **state)
         end();
 }
 
+static void slow_delivery_ends_when_another_node_has_delivered(void **state)
+{
+        begin("alert mail { to = root  gather = 0s  timeout = 1h }");
+        make_server("case $m in *slow*) exec sleep 1d;; esac");
+        alert_queue_add(desk, 0, ALERT_DOWN, "node-down", "alpha", "slow", "1");
+        for (int ms = 0; ms < PATIENCE_MS && !are_told(1); ms++) {
+                uv_run(&loop, UV_RUN_NOWAIT); /* No event follows the helper's line. */
+                uv_sleep(1);
+        }
+        assert_true(are_told(1));
+        alert_state_erase(board, alert_state_key(ALERT_RECORD_NOTIFICATION, "1"), 0);
+        alert_queue_add(desk, 0, ALERT_UP, "node-up", "alpha", "online", "2");
+        run_until(are_left, 0);
+        end();
+}
+
 /* A cut within a letter, a letter of another encoding and a line end: each costs itself at most. */
 static void invalid_utf8_does_not_lose_a_mail(void **state)
 {
@@ -878,6 +894,7 @@ int main(void)
                 cmocka_unit_test(leader_takes_the_turn_back_from_a_silent_node),
                 cmocka_unit_test(isolated_node_delivers_its_unshared_alerts),
                 cmocka_unit_test(gathered_notifications_stay_one_message),
+                cmocka_unit_test(slow_delivery_ends_when_another_node_has_delivered),
                 cmocka_unit_test(invalid_utf8_does_not_lose_a_mail),
                 cmocka_unit_test(permanent_rejection_does_not_block_the_queue),
                 cmocka_unit_test(only_the_failed_recipient_is_retried),
