@@ -380,7 +380,7 @@ static void begin_for_unreachable_nodes(struct monitoring *mon)
         }
 }
 
-/* The record of the announcer is the leader's incarnation. A leader of an older release does not write it. */
+/* The record of an announcer is a node's incarnation. A release without incidents does not write it. */
 static void format_announcer(const struct core *core, uint8_t node, char text[static 80])
 {
         struct incarnation now = cluster_incarnation(core->cluster, node);
@@ -389,18 +389,38 @@ static void format_announcer(const struct core *core, uint8_t node, char text[st
                     (unsigned)now.core);
 }
 
-static bool leader_ignores_incidents(const struct monitoring *mon)
+/* A node writes under its own name when it starts, because a lossy network can keep a new leader's record away. The
+ * record without a name is the leader's, and the only one that release 0.5.0 knows. */
+static void put_announcer(struct monitoring *mon, const char *name)
 {
-        const struct alert_record *r =
-                alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_ANNOUNCER, ""));
-        uint8_t leader = cluster_leader(mon->core->cluster);
         char text[80];
 
-        if (leader == NODE_NONE || leader == mon->core->self ||
-            !instant_reached(instant_now(), mon->announcer_due))
-                return false;
-        format_announcer(mon->core, leader, text);
-        return !r || r->size != strlen(text) || memcmp(r->bytes, text, r->size) != 0;
+        format_announcer(mon->core, (uint8_t)mon->core->self, text);
+        monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, name), ALERT_RECORD_ANNOUNCER,
+                              text, strlen(text));
+}
+
+static bool is_announcer(const struct monitoring *mon, uint8_t node, const char *name)
+{
+        const struct alert_record *r =
+                alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_ANNOUNCER, name));
+        char text[80];
+
+        format_announcer(mon->core, node, text);
+        return r && r->size == strlen(text) && memcmp(r->bytes, text, r->size) == 0;
+}
+
+static bool leader_ignores_incidents(const struct monitoring *mon)
+{
+        uint8_t leader = cluster_leader(mon->core->cluster);
+
+        /* No such release accepts the configuration of a pager, which would never get the end of a plain event. */
+        for (size_t k = 0; k < mon->core->config->alert_count; k++)
+                if (config_alert_is_pager(&mon->core->config->alert[k]))
+                        return false;
+        return leader != NODE_NONE && leader != mon->core->self &&
+               instant_reached(instant_now(), mon->announcer_due) && !is_announcer(mon, leader, "") &&
+               !is_announcer(mon, leader, mon->core->config->node[leader].name);
 }
 
 /* Returns whether the alert only repeats that a group is being retried. Of a series of retries, a node reports
@@ -874,13 +894,11 @@ void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role r
         struct survey s = {.list = core_problems_get_list(mon->core), .leads = role == ALERT_QUEUE_LEADER};
         const struct alert_record *r;
         struct cluster_incident i;
-        char announcer[80];
 
-        if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self) {
-                format_announcer(mon->core, (uint8_t)mon->core->self, announcer);
-                monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, ""),
-                                      ALERT_RECORD_ANNOUNCER, announcer, strlen(announcer));
-        }
+        if (mon->core->config->alert_count > 0)
+                put_announcer(mon, mon->core->config->node[mon->core->self].name);
+        if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self)
+                put_announcer(mon, "");
         s.key = role == ALERT_QUEUE_STANDBY ? NULL : calloc(s.list->count + 1, sizeof(*s.key));
         if (!s.key) {
                 alert_queue_hold(mon->alert_queue, false);
