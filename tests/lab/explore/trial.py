@@ -129,7 +129,7 @@ class Trial:
             if now() >= end:
                 raise Violation("alerts", "incidents stay open: " + ", ".join(paging.pager.open()))
             sleep(QUIET_INTERVAL)
-        if alarm := paging.find_false_alarm():
+        if not self.expect.may_have_split(self.actions) and (alarm := paging.find_false_alarm()):
             raise Violation("alerts", alarm)
 
     # availability
