@@ -58,7 +58,7 @@ check with another text or with status 503.
 
 The *quorum* of a virtual service is unrelated to that of the cluster. While the service is down, its *fallback* server receives the new
 connections, and the healthy servers finish their open ones. After the recovery, the fallback server has 5 s to finish its own, except with
-UDP, *dh* and ldirectord files.
+UDP, *dh* and ldirectord files. It then leaves the table, which ends the remaining ones.
 
 When a server leaves the table, haven resets its TCP connections, even if their clients only wait; see *reset-connections* in
 *haven-groups*(5). With direct routing or a tunnel, the director does not see the replies. It therefore cannot tell a closed connection from

@@ -10,8 +10,8 @@ director = declare_dependency(link_with: director_lib, dependencies: [base, chil
 # A separate program, so that only directors that use nftables load its library.
 if nftables.found()
   helpers += {'haven-nft': {
-    'sources': files('lb_table.c', 'nft/conntrack.c', 'nft/digest.c', 'nft/main.c', 'nft/protocol.c',
-                     'nft/ruleset.c', 'nft/slots.c'),
+    'sources': files('lb_table.c', 'local_addresses.c', 'nft/conntrack.c', 'nft/digest.c', 'nft/main.c',
+                     'nft/protocol.c', 'nft/ruleset.c', 'nft/slots.c'),
     'dependencies': [base, jansson, mnl, nftables],
   }}
 endif

@@ -2,6 +2,10 @@
 #include "director/nft/conntrack.h"
 
 #include "base/file.h"
+#include "base/parse.h"
+#include "base/path.h"
+#include "base/text.h"
+#include "director/local_addresses.h"
 #include "director/nft/digest.h"
 
 #include <errno.h>
@@ -29,11 +33,39 @@ struct conntrack_scan {
         struct nft_server_connections *list;
         size_t count;
         long long handshake_timeout_s;
+        struct local_addresses local;
 };
 
 static int compare_key_to_name(const void *name, const void *one)
 {
         return strcmp(name, ((const struct nft_server_connections *)one)->name);
+}
+
+static int compare_prefix_to_name(const void *prefix, const void *one)
+{
+        return strncmp(prefix, ((const struct nft_server_connections *)one)->name, strlen(prefix));
+}
+
+/* Returns the service's server that has the port and an address in 127.0.0.0/8 or ::1, or NULL. */
+static struct nft_server_connections *find_loopback_server(const struct conntrack_scan *scan,
+                                                           const struct lb_service_key *key, uint16_t port)
+{
+        struct ip loopback;
+        char prefix[NFT_OBJECT_NAME_SIZE];
+
+        (void)ip_parse(key->ip.family == AF_INET ? "127.0.0.1" : "::1", &loopback);
+        nft_server_name(key, &loopback, port, prefix);
+        if (key->ip.family == AF_INET6)
+                return bsearch(prefix, scan->list, scan->count, sizeof(*scan->list), compare_key_to_name);
+        strrchr(prefix, '/')[-(int)strlen("0.0.1")] = '\0';
+        struct nft_server_connections *c =
+                bsearch(prefix, scan->list, scan->count, sizeof(*scan->list), compare_prefix_to_name);
+        while (c && c > scan->list && text_starts_with(c[-1].name, prefix))
+                c--;
+        for (; c && c < scan->list + scan->count && text_starts_with(c->name, prefix); c++)
+                if (text_ends_with(c->name, PATH_FORMAT("/%u", port)))
+                        return c;
+        return NULL;
 }
 
 static void parse_ip(const struct nlattr *a, sa_family_t family, struct ip *to)
@@ -165,6 +197,10 @@ static int on_conntrack_entry(const struct nlmsghdr *message, void *user)
         }
         struct nft_server_connections *c =
                 bsearch(name, scan->list, scan->count, sizeof(*scan->list), compare_key_to_name);
+        /* The rule of a loopback server redirects to an address of the interface on which the packet has arrived. */
+        if (!c && status & IPS_DST_NAT &&
+            (ip_is_loopback(&answered.from) || local_addresses_contain(&scan->local, &answered.from)))
+                c = find_loopback_server(scan, &key, answered.from_port);
         if (!c)
                 return MNL_CB_OK;
         c->unanswered += state == TCP_CONNTRACK_SYN_SENT && !(status & IPS_SEEN_REPLY) &&
@@ -213,8 +249,12 @@ int nft_conntrack_scan(struct nft_server_connections *list, size_t count)
 
         scan.handshake_timeout_s =
                 file_read_number("/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_syn_sent", 120);
-        int error = scan.socket && scan.delete_socket ? dump_connections(&scan) : -errno;
+        int error = scan.socket && scan.delete_socket ? 0 : -errno;
 
+        (void)local_addresses_read(&scan.local); /* Only loopback servers depend on the list. */
+        if (!error)
+                error = dump_connections(&scan);
+        local_addresses_free(&scan.local);
         if (scan.socket)
                 mnl_socket_close(scan.socket);
         if (scan.delete_socket)

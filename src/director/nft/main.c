@@ -28,6 +28,7 @@
 #include <string.h>
 
 #define CONNTRACK_FLUSH_PREFIX "forget "
+#define CONNTRACK_KEEP_PREFIX  "keep "
 
 struct conntrack_flush_list {
         struct nft_server_connections *list;
@@ -118,24 +119,25 @@ static char *build_commands_from_stdin(const char *table)
         return NULL;
 }
 
-/* Removes the "forget NAME" lines from `text` and adds their names to `f`. Such a line is not an nftables
- * command; it names a real server whose connections must be deleted. Returns false if out of memory. */
+/* Removes the "forget NAME" and "keep NAME" lines from `text` and adds their names to `f`. Such a line is not an
+ * nftables command; it says whether a real server's connections must be deleted. Returns false if out of memory. */
 static bool extract_conntrack_flush_list(char *text, struct conntrack_flush_list *f)
 {
         char *to = text;
 
         for (char *line = text; *line;) {
                 size_t n = strcspn(line, "\n"), whole = n + (line[n] == '\n');
-                if (!text_starts_with(line, CONNTRACK_FLUSH_PREFIX)) {
+                const char *flushed = text_skip_prefix(line, CONNTRACK_FLUSH_PREFIX),
+                           *name = flushed ? flushed : text_skip_prefix(line, CONNTRACK_KEEP_PREFIX);
+                if (!name) {
                         memmove(to, line, whole);
                         to += whole;
                 } else {
                         if (!ARRAY_RESERVE(f->list, f->capacity, f->count + 1))
                                 return false;
                         struct nft_server_connections *c = &f->list[f->count++];
-                        *c = (struct nft_server_connections){.flush = true};
-                        snprintf(c->name, sizeof(c->name), "%.*s", (int)(n - strlen(CONNTRACK_FLUSH_PREFIX)),
-                                 line + strlen(CONNTRACK_FLUSH_PREFIX));
+                        *c = (struct nft_server_connections){.flush = flushed != NULL};
+                        snprintf(c->name, sizeof(c->name), "%.*s", (int)(line + n - name), name);
                 }
                 line += whole;
         }

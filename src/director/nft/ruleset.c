@@ -187,16 +187,23 @@ static void emit_delete_server(const struct nft_ruleset_options *style, const st
 
 /* Writes a "forget NAME" line for each real server of `actual` that is missing from `wanted`. The line makes
  * haven-nft delete the server's conntrack entries. Changing the rules alone would leave existing connections
- * intact. */
+ * intact. The connections of a loopback server have one of this node's addresses, which a remaining server can
+ * have too. "keep NAME" lines protect those servers. */
 static void emit_connection_flushes(const struct lb_table *wanted, const struct virtual_service *actual,
                                     FILE *to)
 {
         const struct virtual_service *s = lb_table_find_service(wanted, &actual->key);
         char name[NFT_OBJECT_NAME_SIZE];
+        bool has_lost_loopback = false;
 
-        for (size_t i = 0; i < actual->count; i++)
-                if (!s || !lb_service_find_server(s, &actual->server[i].ip, actual->server[i].port))
-                        fprintf(to, "forget %s\n", server_name(actual, &actual->server[i], name));
+        for (const struct real_server *r = actual->server; r < actual->server + actual->count; r++) {
+                if (s && lb_service_find_server(s, &r->ip, r->port))
+                        continue;
+                fprintf(to, "forget %s\n", server_name(actual, r, name));
+                has_lost_loopback |= ip_is_loopback(&r->ip);
+        }
+        for (size_t i = 0; s && has_lost_loopback && i < s->count; i++)
+                fprintf(to, "keep %s\n", server_name(s, &s->server[i], name));
 }
 
 /* --- server selection --- */

@@ -29,7 +29,7 @@ void nft_emit_replace_table(const struct nft_ruleset_options *style, const struc
 void nft_emit_delete_table(const struct nft_ruleset_options *style, FILE *to);
 /* Writes a transaction that turns `actual` into `wanted`; both must be sorted. Returns whether anything
  * differs. Lines of the form "forget NAME" are not nftables commands: they tell haven-nft to delete the
- * connections of that server. */
+ * connections of that server. "keep NAME" protects those of another server. */
 bool nft_emit_changes(const struct nft_ruleset_options *style, const struct lb_table *wanted,
                       const struct lb_table *actual, FILE *to);
 

@@ -8,6 +8,7 @@ from lab import wait_for
 from lab.files import read
 from lab.haven import haven_program
 from lab.health import problems
+from lab.pauses import lasts
 from nginx_farm import GATEWAY, VIP
 
 farm = nginx_farm.farm
@@ -224,6 +225,42 @@ def test_clients_that_wait_for_a_removed_server_are_reset(farm):
     f.lab.cut(f.servers["one"])
     wait_for(lambda: not client_of["one"].alive(), 30, "the client is reset")
     assert "ConnectionResetError" in client_of["one"].output() and client_of["two"].alive()
+
+
+def test_connections_to_a_loopback_fallback_end_after_the_recovery(farm):
+    """The director then joins the pool with the fallback's port, and keeps the connections that it has as a real server."""
+    f = farm()
+    c = f.cluster
+    c.wait_group("lb", "alpha")
+    f.serve("sorry", c.machine("alpha"), 8080)
+
+    def replace(old, new):
+        c.reconfigure(c.text.replace(old, new))
+        for node in c.nodes.values():
+            node.haven("reload")
+
+    def connect(name):
+        client = f.client.start(name, "python3", "-c", WAITER, VIP, pipe=True)
+        assert client.stdout.readline() == "sorry\n"
+        return client
+
+    replace("fallback = 127.0.0.1", "fallback = 127.0.0.2")
+    f.end("one")
+    f.end("two")
+    f.wait_share({"sorry": 2}, 2)
+    client = connect("early")
+    f.serve("one")
+    wait_for(lambda: not client.alive(), 20, "the client is reset")
+    assert "ConnectionResetError" in client.output()
+
+    f.end("one")
+    f.wait_share({"sorry": 2}, 2)
+    replace("10.77.1.202:80", "10.77.0.1:8080")
+    wait_for(lambda: f.server("two")["state"] == "up" and f.server("two").get("weight"), 20, "the director is in the pool")
+    client = connect("late")
+    wait_for(lambda: "127.0.0.2" not in c["alpha"].machine.run("nft", "list", "ruleset").stdout, 20, "the fallback has left")
+    lasts(2)()
+    assert client.alive()
 
 
 def test_a_server_whose_replies_bypass_the_director_is_reported(farm):

@@ -146,7 +146,7 @@ static void make(const struct lb_table *wanted, const struct lb_table *actual)
 
         assert_non_null(to);
         for (char *line = strtok_r(text, "\n", &save); line; line = strtok_r(NULL, "\n", &save))
-                if (strncmp(line, "forget ", 7) != 0)
+                if (strncmp(line, "forget ", 7) != 0 && strncmp(line, "keep ", 5) != 0)
                         fprintf(to, "%s\n", line);
         assert_int_equal(pclose(to), 0);
         free(text);
