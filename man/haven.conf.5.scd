@@ -438,7 +438,8 @@ A successful exit under Restart=always, as of a worker after a batch, is no fail
 A unit that you freeze also has *start-timeout*.
 *systemctl restart* is no failure if it ends within *stop-timeout* plus *start-timeout*; see also *haven-checks*(7).
 A package that stops the unit has as long to start it. haven enables the unit meanwhile, because Debian's packages start no disabled unit.
-If the package leaves the unit stopped, haven starts it. Starts by haven do not count toward the unit's StartLimitBurst=.
+If the package leaves the unit stopped, haven starts it as soon as dpkg has configured the unit's own package, and otherwise 5s after the
+package manager has exited. Starts by haven do not count toward the unit's StartLimitBurst=.
 
 A unit has stopped when its processes are gone. If some remain after systemd's stop, as with an init script or KillMode=process, haven sends
 them SIGTERM after 1s, and kills them after *stop-timeout*. A restart on the same node spares those of KillMode=process, such as the jobs of

@@ -2,6 +2,7 @@
 import json
 
 from lab import wait_for
+from lab.pauses import lasts
 
 CONFIG = """cluster shop { }
 node alpha { address = {192.168.0.1} }
@@ -21,6 +22,12 @@ printf '#!/bin/sh\nwhile [ -e /run/hold ]; do sleep 0.1; done; systemctl daemon-
     >DEBIAN/postinst
 printf '#!/bin/sh\n[ "$1" != remove ] || systemctl daemon-reload\n' >DEBIAN/postrm
 chmod 755 DEBIAN DEBIAN/p*; cd ..; dpkg-deb -b app app.deb; dpkg -i app.deb"""
+# dpkg unpacks and configures this package after Postfix. Each step lasts until the test deletes the file that it has created.
+SLOW_PACKAGE = r"""mkdir -p slow/DEBIAN; cd slow/DEBIAN
+printf 'Package: slow\nVersion: 1\nArchitecture: all\nDepends: postfix\nMaintainer: root\nDescription: a delay\n' >control
+for step in preinst postinst; do printf '#!/bin/sh\n: >/run/%s; while [ -e /run/%s ]; do sleep 0.1; done\n' $step $step >$step; done
+chmod 755 . p*; cd ../..; dpkg-deb -b slow slow.deb"""
+SERVERS = {"redis-server": "redis", "bind9": "bind", "isc-dhcp-server": "dhcp", "mosquitto": "mosquitto", "postfix": "postfix"}
 
 
 def test_a_package_may_stop_its_service_and_start_it_later(debian):
@@ -49,24 +56,50 @@ def test_a_package_may_stop_its_service_and_start_it_later(debian):
     wait_for(lambda: "group-broken" in kinds(), 60, "a service that no package starts again has failed", 0.5)
 
 
+def test_postfix_runs_again_as_soon_as_its_package_is_configured(debian):
+    """The package stops and starts only postfix.service, which is disabled."""
+    def succeeds(command):
+        return alpha.sh(command, check=False).returncode == 0
+
+    def serves():
+        return succeeds("read -t 5 greeting </dev/tcp/127.0.0.1/25")
+
+    alpha = debian.add("alpha", 1, list(SERVERS))
+    alpha.sh("systemctl disable --now postfix; apt-get download postfix\n" + SLOW_PACKAGE)
+    alpha.write("/etc/haven/haven.conf", CONFIG[:CONFIG.index("service")] + "service postfix@- { } }\n")
+    alpha.sh("haven keygen; haven init; systemctl start havend")
+    wait_for(lambda: serves() and succeeds("systemctl is-active postfix@-"), 60, "Postfix runs", 1)
+    lasts(2)()
+
+    alpha.sh("systemd-run -u upgrade -E DEBIAN_FRONTEND=noninteractive dpkg -i /root/postfix_*.deb /root/slow.deb")
+    wait_for(lambda: succeeds("test -e /run/preinst"), 60, "Postfix is unpacked", 0.5)
+    lasts(4)()
+    assert not serves()
+    alpha.sh("rm /run/preinst")
+    wait_for(lambda: succeeds("test -e /run/postinst"), 60, "Postfix is configured", 0.5)
+    wait_for(serves, 15, "Postfix runs while dpkg does", 0.5)
+    alpha.sh("rm /run/postinst")
+    wait_for(lambda: succeeds("haven events | grep 'was restarted'"), 60, "the unit is stable", 1)
+    assert "group-broken" not in alpha.sh("haven events --json -n 1000").stdout
+
+
 def test_servers_with_mirrored_directories_are_upgraded_on_the_standby(debian):
     """These packages write to their directories when they are configured."""
-    servers = {"redis-server": "redis", "bind9": "bind", "isc-dhcp-server": "dhcp", "mosquitto": "mosquitto", "postfix": "postfix"}
-    alpha, beta = (debian.add(name, number, list(servers)) for name, number in (("alpha", 1), ("beta", 2)))
+    alpha, beta = (debian.add(name, number, list(SERVERS)) for name, number in (("alpha", 1), ("beta", 2)))
     text = ("cluster shop { }\nnode alpha { address = 192.168.0.1 }\nnode beta { address = 192.168.0.2 }\narbiter none { }\n"
             "group app { nodes = {alpha, beta}  failback = manual\n%s service redis-server { } }\n"
-            % "".join("mirror /var/lib/%s { }\n" % name for name in servers.values()))
+            % "".join("mirror /var/lib/%s { }\n" % name for name in SERVERS.values()))
     key = alpha.sh("haven keygen >/dev/null; base64 /etc/haven/key").stdout
     beta.sh("umask 077; base64 -d >/etc/haven/key", input=key)
     for machine in alpha, beta:
         machine.sh("systemctl disable --now redis-server named isc-dhcp-server mosquitto postfix")
         machine.write("/etc/haven/haven.conf", text)
-    beta.sh("cd /var/lib; find %s -mindepth 1 -delete" % " ".join(servers.values()))
+    beta.sh("cd /var/lib; find %s -mindepth 1 -delete" % " ".join(SERVERS.values()))
     for machine in alpha, beta:
         machine.sh("haven init; systemctl start havend")
     wait_for(lambda: alpha.sh("redis-cli set job 1 && haven mirror wait", check=False).returncode == 0, 120,
              lambda: alpha.sh("haven status").stdout, 2)
-    debian.publish_updates(*servers)
+    debian.publish_updates(*SERVERS)
     assert "Setting up redis-server" in beta.sh("test ! -w /var/lib/redis; apt-get update; apt-get upgrade -y", timeout=600).stdout
     assert not beta.sh("dpkg --audit").stdout
     alpha.sh("haven move app beta")

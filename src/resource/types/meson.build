@@ -16,7 +16,7 @@ resource_types = {
   'process': ['process.c'],
   'realserver': ['realserver.c'],
   'script': ['script.c'],
-  'service': ['restarts.c', 'service.c', 'systemd_bus.c', 'unit_command.c', 'unit_processes.c'],
+  'service': ['package.c', 'restarts.c', 'service.c', 'systemd_bus.c', 'unit_command.c', 'unit_processes.c'],
   'volume': ['health.c', 'job.c', 'peer.c', 'primary.c', 'volume.c'],
 }
 

@@ -237,7 +237,16 @@ static void set_awaits_package(struct service_resource *s, bool awaits)
                 (void)!symlink(PATH_FORMAT("../%s", unit), link);
         } else {
                 unlink(link);
+                service_forget_package(s);
         }
+}
+
+/* The package might have tried to start only a disabled unit of which this one is a part. */
+void service_start_after_package(struct service_resource *s)
+{
+        set_awaits_package(s, false);
+        send_unit_command(s, SYSTEMD_START);
+        resource_set_timeout(&s->r, PACKAGE_MANAGER_PAUSE_MAX);
 }
 
 static void reset_operation_state(struct service_resource *s)
@@ -457,6 +466,7 @@ static void wait_for_package(struct service_resource *s, instant now)
 
         if (instant_before(now, end) && proc_is_package_manager_running()) {
                 set_awaits_package(s, true);
+                service_query_package(s);
                 r->external_restart_end = INSTANT_NEVER;
                 resource_set_timeout(r, PACKAGE_MANAGER_PAUSE_MAX);
         }
@@ -786,10 +796,7 @@ static bool on_unstable_period_end(struct service_resource *s)
                 return true;
         }
         if (s->awaits_package) {
-                /* The package might have tried to start only a disabled unit of which this one is a part. */
-                set_awaits_package(s, false);
-                send_unit_command(s, SYSTEMD_START);
-                resource_set_timeout(r, PACKAGE_MANAGER_PAUSE_MAX);
+                service_start_after_package(s);
                 return true;
         }
         text_copy(why, sizeof(why), r->text);
@@ -846,6 +853,7 @@ static void service_resource_destroy(struct resource *r)
 {
         cleanup_close(&as_service_resource(r)->shutdown_lock_fd);
         unit_processes_cancel(&as_service_resource(r)->processes);
+        service_forget_package(as_service_resource(r));
         loop_timer_free(as_service_resource(r)->retry_timer);
         systemd_unit_free(as_service_resource(r)->unit);
         prerequisites_free(as_service_resource(r)->prerequisites);

@@ -10,6 +10,13 @@
 #define STATE_POLL_INTERVAL span_s(1)
 #define JOB_PATH_SIZE       96
 
+/* The Debian package that has the unit's file. It is known only while `awaits_package` is set. */
+struct unit_package {
+        char name[128];  /* "" until dpkg has answered. */
+        bool is_unknown; /* No package has the file, or the machine lacks dpkg. */
+        struct action *query;
+};
+
 struct service_resource {
         struct resource r;
         struct systemd_unit *unit;
@@ -44,8 +51,20 @@ struct service_resource {
         struct readiness_check readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
         struct unit_processes processes;
+        struct unit_package package;
         struct prerequisites *prerequisites;
 };
+
+/* ---- service.c ---- */
+
+/* Ends the wait for a package, and starts the unit. */
+void service_start_after_package(struct service_resource *s);
+
+/* ---- package.c ---- */
+
+/* Called repeatedly during the wait for a package. Ends the wait once the unit's own package has been upgraded. */
+void service_query_package(struct service_resource *s);
+void service_forget_package(struct service_resource *s);
 
 /* ---- restarts.c ---- */
 
