@@ -64,8 +64,8 @@ apply with *warm = yes*. The event *program-killed* names each program that is k
 ## Unread requests
 
 The kernel completes connections for a hung server, which therefore passes a plain *tcp* check. With or without a check, haven examines the
-queues of the listening sockets of each *service*, *process*, *script* and *ocf* resource that is not promotable every 2s.
-While requests are waiting:
+queues of the listening sockets of each *service*, *process*, *script* and *ocf* resource, and of each container of a *compose*
+resource, every 2s. While requests are waiting:
 
 - A program that has been suspended or deadlocked for 14s has failed, even during its start, and is stopped as a hung program. A program is
   deadlocked if its threads wait only for each other.
@@ -74,7 +74,10 @@ While requests are waiting:
   does not apply within *start-timeout* of a start or reload, or if the program has another port at which nobody is waiting.
 
 Only the first rule applies to Unix sockets, to UDP ports in ip_local_port_range, and to UDP sockets that were never read or that deliver
-timestamps. The others need Linux 5.6 for UDP. haven does not see the sockets in other network namespaces.
+timestamps. The others need Linux 5.6 for UDP. haven enters no other network namespaces than those of a *compose* resource.
+
+A hung container is restarted alone, unless it is paused. A promotable resource is examined on every node, except while its role changes.
+A hung instance fails as it does in the agent's action *monitor*.
 
 ## Maintenance and restarts
 

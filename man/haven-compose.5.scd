@@ -51,6 +51,10 @@ restarts a container.
 haven restarts a container that exits with an error, or whose health check passed and now fails. Five seconds after your own last command
 on a container, haven starts those that are stopped or missing. The group's checks cause no restart meanwhile.
 
+haven also restarts a container that leaves its clients waiting, even if it has no health check; see *Unread requests* in *haven-checks*(7).
+UDP replies from another address than the virtual IP are reported, for the host's network and for the first 16 UDP ports that a container
+publishes.
+
 If a check of the group fails, haven first runs the containers' health checks, and restarts only the containers that fail or take more than
 10 s. If there are none, it restarts the project.
 

@@ -128,7 +128,9 @@ socketpair(my $helper, my $own, AF_UNIX, SOCK_SEQPACKET, 0) or die; fileno($help
 if (!fork) { close $own; exec "/usr/libexec/haven/haven-compose", @words; die }
 close $helper; send($own, $command, 0);
 while (sysread($own, my $report, 65536)) { if ($report =~ /$pattern/) { print $report; exit } } die"""
-SMALL = "services: {cache: {image: localhost:5000/redis, command: redis-server, restart: always, volumes: ['./data:/data']}}\n"
+SMALL = """services: {cache: {image: localhost:5000/redis, command: redis-server, restart: always, volumes: ['./data:/data'],
+                            ports: ['5353:53/udp']}}
+"""
 
 
 def check_messages(machine):
@@ -154,6 +156,12 @@ def check_messages(machine):
     assert (report["run"], report["phase"], report["services"][10:]) == (7, 0, first), report
     assert report["paths"]["data"] == {"/srv/shop/data": True}
     assert machine.sh("docker inspect -f '{{.HostConfig.RestartPolicy.Name}}' $(docker ps -q)").stdout == "no\n"
+    guarded = ask('{"serial":4,"mode":0}', '"udp_ports"', "guard", "shop", "/run/cache")
+    (name, cgroup), = guarded["running"].items()
+    assert guarded["udp_ports"] == {name: [5353]}
+    hung = ('{"run":7,"is_passive":false,"is_managed":true,"is_current":true,"keeps_containers":true,"services":"%s","recheck":0,'
+            '"hung":{"cgroup":"%s","why":"a reason","at":9000000000000000}}' % (report["services"], cgroup))
+    ask(hung, '"event":"service cache is hung: a reason;', "watch", "shop", "/run/cache", "/srv/shop/compose.yaml")
     stop()
     refusal = watch(report["services"][:10] + "0" * 12, "false")
     assert refusal["phase"] == 5 and "lacks the image" in refusal["text"], refusal

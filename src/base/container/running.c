@@ -17,6 +17,27 @@
 
 const char *const container_parent_cgroups[] = {"/system.slice", "/docker", NULL};
 
+/* A port is usually listed twice, for IPv4 and for IPv6. */
+static json_t *list_udp_ports(const json_t *file)
+{
+        json_t *list = json_array(), *bindings;
+        const char *name;
+        uint64_t port;
+
+        json_object_foreach(json_object_get(json_object_get(file, "NetworkSettings"), "Ports"), name,
+                            bindings)
+        {
+                for (size_t i = 0; text_ends_with(name, "/udp") && i < json_array_size(bindings); i++)
+                        if (json_array_size(list) < CONTAINER_UDP_PORTS_MAX &&
+                            number_parse(json_get_string(json_array_get(bindings, i), "HostPort"), 1,
+                                         UINT16_MAX, &port) &&
+                            json_integer_value(json_array_get(list, json_array_size(list) - 1)) !=
+                                    (json_int_t)port)
+                                json_array_append_new(list, json_integer((json_int_t)port));
+        }
+        return list;
+}
+
 json_t *container_identify(const char *docker_dir, const char *parent, const char *name)
 {
         const char *id = text_starts_with(name, "docker-") ? name + strlen("docker-") : name;
@@ -35,7 +56,7 @@ json_t *container_identify(const char *docker_dir, const char *parent, const cha
         if (config)
                 json_object_update_new(
                         found,
-                        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:s, s:I}", "name",
+                        json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:s, s:I, s:o}", "name",
                                   title + (title[0] == '/'), "project",
                                   json_get_string(labels, COMPOSE_LABEL("project")), "service",
                                   json_get_string(labels, COMPOSE_LABEL("service")), "directory",
@@ -43,7 +64,8 @@ json_t *container_identify(const char *docker_dir, const char *parent, const cha
                                   json_get_string(labels, COMPOSE_LABEL("project.config_files")), "pid",
                                   json_get_integer(json_object_get(file, "State"), "Pid"), "stop_signal",
                                   json_get_string(config, "StopSignal"), "stop_timeout",
-                                  json_get_integer_or(config, "StopTimeout", DEFAULT_STOP_TIMEOUT_S)));
+                                  json_get_integer_or(config, "StopTimeout", DEFAULT_STOP_TIMEOUT_S),
+                                  "udp_ports", list_udp_ports(file)));
         return found;
 }
 

@@ -173,6 +173,7 @@ static bool might_be_own(const struct guard *g, const json_t *container)
 static bool enforce_mode(struct guard *g, bool thaws)
 {
         json_auto_t *all = container_list_running(find_docker_directory(g)), *own = json_array();
+        json_auto_t *udp_ports = json_object();
         json_t *running = json_object();
         bool is_uncertain = false;
 
@@ -184,6 +185,9 @@ static bool enforce_mode(struct guard *g, bool thaws)
                 json_array_append(own, container);
                 json_object_set(running, json_get_string(container, "name"),
                                 json_object_get(container, "cgroup"));
+                if (json_array_size(json_object_get(container, "udp_ports")) > 0)
+                        json_object_set(udp_ports, json_get_string(container, "name"),
+                                        json_object_get(container, "udp_ports"));
                 if (g->mode == GUARD_KILL || (g->mode == GUARD_FREEZE && !set_frozen(container, true)))
                         kill_container(g, container);
                 else if (thaws)
@@ -192,8 +196,10 @@ static bool enforce_mode(struct guard *g, bool thaws)
         if (g->mode == GUARD_STOP)
                 stop_in_order(g, own);
         helper_send_report(&g->last_report,
-                           json_pack("{s:I, s:o, s:b, s:s}", "serial", json_get_integer(g->command, "serial"),
-                                     "running", running, "is_uncertain", is_uncertain, "killed", g->killed));
+                           json_pack("{s:I, s:o, s:b, s:s, s:O*}", "serial",
+                                     json_get_integer(g->command, "serial"), "running", running,
+                                     "is_uncertain", is_uncertain, "killed", g->killed, "udp_ports",
+                                     json_object_size(udp_ports) > 0 ? udp_ports : NULL));
         if (json_array_size(own) == 0)
                 g->killed[0] = '\0';
         return json_array_size(own) > 0;

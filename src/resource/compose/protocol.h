@@ -5,13 +5,15 @@
  * `haven-compose guard NAME CACHE` uses only the kernel.
  *   command  {serial, mode}
  *   report   {serial, running: {NAME: cgroup}, is_uncertain, killed}; `killed` names a container that has not stopped in
- *            time or, in the mode KILL, any container that had processes
+ *            time or, in the mode KILL, any container that had processes; the optional `udp_ports` is {NAME: [PORT]} of the
+ *            node's UDP ports that the containers publish
  *
  * `haven-compose watch NAME CACHE FILE...` uses the engine and Compose.
  *   command  {run, is_passive, is_managed, is_current, keeps_containers, services, recheck, examination}; `run` is 0 unless
  *            the project is to run here, and changes with each start; `services` is that part of the record; `is_current`
  *            means that this node need not match it, and `keeps_containers` that it describes this node's containers; a new
- *            `examination` number asks for the containers' health checks
+ *            `examination` number asks for the containers' health checks; the optional `hung` is {cgroup, why, at}
+ *            of the last container that was found hung, with the monotonic time in microseconds
  *   report   {run, phase, text, is_stable, services, state, unlisted, paths, unusable, differs, lacks, event, examination};
  *            `state` is {NAME: true} of the mounts that have files; `paths` is the result of compose_list_paths(), and is
  *            missing while that is unknown; `lacks` means that `differs` or `unusable` prevents a start; `examination` is

@@ -23,6 +23,7 @@
 #define RESTART_DELAY_MIN span_ms(300) /* The event of an administrator's stop can follow the exit. */
 #define RESTART_DELAY_MAX span_s(10)
 #define RECOVERED_TIME    span_s(10) /* Docker forgets a container's failures after this time too. */
+#define HANG_VALIDITY     span_s(3)  /* haven-core repeats its finding every 2 s. */
 #define STABLE_TIME       span_s(30)
 /* Many programs exit until their database answers, so a few quick failures are normal. */
 #define FAILURES_MAX 3
@@ -330,6 +331,27 @@ static bool fails_examination(struct watcher *w, const json_t *container, json_t
         return result == EXAMINATION_FAULT;
 }
 
+/* An administrator might have paused the container for a backup. */
+static bool is_hung(const struct survey *s, const json_t *container, const json_t *notes)
+{
+        const json_t *hung = json_object_get(s->w->command, "hung");
+        instant found_at = {json_get_integer(hung, "at")};
+
+        return strstr(json_get_string(hung, "cgroup"), json_get_string(container, "Id")) &&
+               instant_before(s->now, instant_add(found_at, HANG_VALIDITY)) &&
+               found_at.us > json_get_integer(notes, "hang_ended") &&
+               !json_get_bool(container_state(container), "Paused");
+}
+
+static void restart_hung_container(struct survey *s, const json_t *container, json_t *notes)
+{
+        raise_phase(s->w, COMPOSE_WAITING, "service %s is hung", container_service(container));
+        restart_container(
+                s, container, "restart",
+                PATH_FORMAT("is hung: %s", json_get_string(json_object_get(s->w->command, "hung"), "why")));
+        json_object_set_new(notes, "hang_ended", json_integer(instant_now().us));
+}
+
 static void judge_running(struct survey *s, const json_t *container, json_t *notes)
 {
         const char *health = json_get_string(json_object_get(container_state(container), "Health"), "Status"),
@@ -337,6 +359,8 @@ static void judge_running(struct survey *s, const json_t *container, json_t *not
 
         if (is_being_stopped(container, notes, s->now)) {
                 raise_phase(s->w, COMPOSE_WAITING, "service %s is being stopped outside haven", service);
+        } else if (s->may_act && is_hung(s, container, notes)) {
+                restart_hung_container(s, container, notes);
         } else if (strcmp(health, "unhealthy") == 0 ||
                    (strcmp(health, "healthy") == 0 && fails_examination(s->w, container, notes))) {
                 judge_unhealthy(s, container, notes);

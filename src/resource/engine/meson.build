@@ -5,7 +5,7 @@ resource_lib = static_library(
   'group/dispatch.c', 'group/freeze.c', 'group/group.c', 'group/live_migration.c', 'group/maintenance.c',
   'group/reload.c', 'group/resource_events.c', 'group/stray_resources.c',
   'group/hang.c', 'group/independent.c', 'group/pause.c', 'group/storage.c', 'hang/diagnosis.c', 'hang/sockets.c',
-  'hang/diag.c', 'hang/monitor.c', 'hang/owners.c', 'hang/replies.c', 'hang/survey.c',
+  'hang/diag.c', 'hang/monitor.c', 'hang/networks.c', 'hang/owners.c', 'hang/replies.c', 'hang/survey.c',
   include_directories: inc,
   dependencies: [uv, agent, base, bgp_report, child, cloud, cluster, data_configure, director, jansson, mirror_ipc, mnl, sodium, systemd_headers],
   c_args: '-DHAVEN_VERSION="@0@"'.format(meson.project_version()))

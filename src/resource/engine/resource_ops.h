@@ -145,6 +145,13 @@ struct resource_ops {
         /* Says where the processes of the started resource are (hang/diagnosis.h). Only a type that has this
          * operation can lose its stop timeout after a hang. May be NULL. */
         void (*get_processes)(const struct resource *r, struct program_processes *ret_processes);
+        /* Replaces `get_processes` for a type that recovers its running parts one by one, such as containers. Returns false
+         * if `index` is beyond the last part. May be NULL. */
+        bool (*get_part)(const struct resource *r, size_t index, struct program_processes *ret_processes);
+        /* Called after each examination that finds a part hung. `is_certain` means suspended or deadlocked. Required if
+         * `get_part` is set. */
+        void (*on_hung_part)(struct resource *r, const struct program_processes *part, const char *why,
+                             bool is_certain);
         /* Runs the periodic health check of a started resource immediately. May be NULL. */
         void (*check_now)(struct resource *r);
         /* Called when the timeout set by resource_set_timeout(), resource_start() or resource_stop() expires.
@@ -262,7 +269,7 @@ struct resource {
                 uint64_t run; /* Unique to that change. */
                 instant since;
                 bool has_listened;
-                char stall[128]; /* Describes a queue that does not drain, or is "". */
+                char stall[200]; /* Describes a queue that does not drain, or is "". */
                 /* A UDP port whose replies to a virtual IP have another source, or 0. */
                 uint16_t misaddressed_port;
                 struct ip asked, replied_from;

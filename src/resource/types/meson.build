@@ -3,7 +3,7 @@
 resource_types = {
   'address': ['address.c', 'address_provider.c', 'bgp_announcement.c', 'bgp_daemon.c'],
   'anycast': ['anycast.c'],
-  'compose': ['compose.c', 'health.c', 'record.c'],
+  'compose': ['compose.c', 'hang.c', 'health.c', 'record.c'],
   'database': ['data_helper.c', 'database.c', 'hang_detector.c', 'replica_health.c', 'replica_switchover.c'],
   'director': ['director.c'],
   'drbd': [],

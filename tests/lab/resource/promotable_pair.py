@@ -104,12 +104,12 @@ def wait_replica(c, name, agent="it", text="replicating"):
     c.wait_status(lambda s: {"node": name, "code": "eligible"} in s["groups"][0]["eligibility"], name + " is eligible")
 
 
-def start_pair(start, settings="", address=ADDRESS):
+def start_pair(start, settings="", address=ADDRESS, server="sleep 3600"):
     c = start(GROUP.replace(ADDRESS, address) % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
               "mkdir -p /var/ocf/resource.d/lab; cat >/var/ocf/resource.d/lab/pair <<'END'\n%sEND\n"
               "chmod -R a+rx /var/ocf; ln -s /usr/lib/ocf/lib /var/ocf; ln -s /usr/lib/ocf/resource.d/heartbeat /var/ocf/resource.d\n"
               "printf '[Service]\\nEnvironment=OCF_ROOT=/var/ocf\\n' >/etc/systemd/system/havend.service.d/ocf.conf\n"
-              "systemctl daemon-reload" % AGENT)
+              "systemctl daemon-reload" % AGENT.replace("sleep 3600", server))
     first = c.owner("db")
     wait_replica(c, other(first), text=None)
     return c, first, other(first)

@@ -1,13 +1,15 @@
 """Promotable agents keep their data through crashes and switchovers."""
 import os
+import pathlib
 import re
+import sys
 
 import pytest
 
 import promotable_pair
 from lab import wait_for
 from lab.events import told
-from lab.health import wait_cleared, wait_problem
+from lab.health import problems, wait_cleared, wait_problem
 from lab.seed import ROUNDS
 from lab.status import resource
 from ocf_agents import needs_agents
@@ -90,6 +92,36 @@ def test_exit_of_the_primary_is_noticed_without_a_scheduled_health_check(start):
     assert told(c[first], "failing over to a replica") and not told(c[first], "restarting on this node")
     assert "monitor 3000000 1" in calls(c[first], "monitor"), "the interval of the promoted role applies"
     assert len(calls(c[first], "promote")) == 1, "the restarted instance has the higher score, but is not promoted"
+
+
+def test_sockets_of_both_instances_are_examined(lab, start):
+    """The servers pass the agent's health check, accept no connection, and deadlock on request."""
+    server = pathlib.Path(lab.directory, "server")
+    server.write_text("""import socket, threading
+tcp, udp = socket.create_server(("", 2000)), socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("", 2000))
+while (request := udp.recvfrom(99))[0] != b"hang\\n":
+    udp.sendto(*request)
+threading.Event().wait()
+""", encoding="ascii")
+    c, first, second = start_pair(start, server="%s -I %s" % (sys.executable, server))
+    client = lab.add_client()
+
+    def ask():
+        client.run("bash", "-c", "echo request >/dev/udp/%s/2000" % VIP)
+        return problems(c[first].status(), "udp-reply-source")
+
+    def hang(name):
+        pid = c[name].sh("cat /run/pid; echo hang >/dev/udp/127.0.0.1/2000; echo request >/dev/tcp/127.0.0.1/2000").stdout
+        wait_for(lambda: c[name].sh("cat /run/pid", check=False).stdout not in ("", pid), 40, "the server is restarted", 1)
+        assert told(c[name], "is hung", "TCP port 2000")
+
+    hang(second)
+    assert not told(c[first], "group-broken")
+    wait_replica(c, second, text=None)
+    wait_for(ask, 20, "the wrong source is reported", 0.5)
+    hang(first)
+    c.wait_group("db")
 
 
 def test_lone_node_restarts_its_crashed_primary(start):

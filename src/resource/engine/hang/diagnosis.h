@@ -2,6 +2,7 @@
  * thread, because reading /proc can block. haven-checks(7) has the rules. */
 #pragma once
 
+#include "base/container/running.h"
 #include "resource/engine/hang/sockets.h"
 
 #include <sys/types.h>
@@ -13,6 +14,9 @@
 struct program_processes {
         pid_t guard;
         char control_group[CONTROL_GROUP_SIZE]; /* As in /proc/PID/cgroup. */
+        /* These are set only for a container, whose sockets can be in a network namespace of its own. */
+        char container[64];
+        uint16_t published_udp_port[CONTAINER_UDP_PORTS_MAX]; /* The node's ports that lead to it, or 0. */
 };
 
 /* Returns the index of the program to which a process belongs, or HANG_NOBODY. The function can block. */

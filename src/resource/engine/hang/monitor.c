@@ -25,7 +25,19 @@ struct socket_monitor {
 
 static bool is_watched(const struct resource_group *g, const struct resource *r)
 {
-        return r->ops->get_processes && r->state == RESOURCE_STARTED && g->state == GROUP_UP;
+        /* The replica of a promotable resource runs while the resource is stopped. */
+        if (r->state != RESOURCE_STARTED)
+                return r->ops->get_part;
+        return (r->ops->get_processes || r->ops->get_part) && g->state == GROUP_UP;
+}
+
+static bool get_program(const struct resource *r, size_t index, struct program_processes *ret_processes)
+{
+        *ret_processes = (struct program_processes){0};
+        if (r->ops->get_part)
+                return r->ops->get_part(r, index, ret_processes);
+        r->ops->get_processes(r, ret_processes);
+        return index == 0;
 }
 
 /* ---- Results ---- */
@@ -37,27 +49,40 @@ static bool is_starting(const struct resource *r)
                               instant_max(r->sockets.since, r->external_restart_end));
 }
 
-static void describe_queue(const struct listening_socket *l, char *text, size_t size)
+static void describe_queue(const struct listening_socket *l, const struct program_processes *program,
+                           char *text, size_t size)
 {
         int rounds = l->verdict == QUEUE_BLOCKED ? l->stall.blocked_rounds : l->stall.unread_rounds;
 
-        text_format(text, size, "clients are waiting at %s, but the program has %s for %d s",
-                    l->protocol
-                            ? PATH_FORMAT("%s port %u", l->protocol == IPPROTO_TCP ? "TCP" : "UDP", l->port)
+        text_format(
+                text, size, "clients are waiting at %s, but %s has %s for %d s",
+                l->protocol ? PATH_FORMAT("%s port %u", l->protocol == IPPROTO_TCP ? "TCP" : "UDP", l->port)
                             : "a Unix socket",
-                    l->verdict == QUEUE_BLOCKED ? "been suspended or deadlocked" : "taken no request",
-                    rounds * SURVEY_INTERVAL_S);
+                program->container[0] ? PATH_FORMAT("the container %s", program->container) : "the program",
+                l->verdict == QUEUE_BLOCKED ? "been suspended or deadlocked" : "taken no request",
+                rounds * SURVEY_INTERVAL_S);
+}
+
+static void handle_hang(struct resource_group *g, struct resource *r, const struct program_processes *program,
+                        bool is_certain)
+{
+        if (!r->ops->on_hung_part)
+                group_on_hung_program(g, r, is_certain);
+        else if (!g->ignores_failures && !r->maintenance && !group_in_maintenance(g))
+                r->ops->on_hung_part(r, program, r->sockets.stall, is_certain);
 }
 
 static void apply_results(const struct socket_monitor *m, struct resource_group *g, struct resource *r)
 {
         enum queue_verdict worst = QUEUE_DRAINS;
+        const struct program_processes *stalled = NULL;
 
         r->sockets.stall[0] = '\0';
         r->sockets.misaddressed_port = 0;
         for (size_t i = 0; i < m->survey.socket_count; i++) {
                 const struct listening_socket *l = &m->survey.socket[i];
-                if (l->owner == HANG_NOBODY || m->run[l->owner] != r->sockets.run)
+                int program = survey_find_responder(&m->survey, l);
+                if (program == HANG_NOBODY || m->run[program] != r->sockets.run)
                         continue;
                 r->sockets.has_listened |= l->is_server;
                 if (l->wrong_reply.rounds_left > 0) {
@@ -68,10 +93,11 @@ static void apply_results(const struct socket_monitor *m, struct resource_group 
                 if (l->verdict <= worst)
                         continue;
                 worst = l->verdict;
-                describe_queue(l, r->sockets.stall, sizeof(r->sockets.stall));
+                stalled = &m->survey.program[program];
+                describe_queue(l, stalled, r->sockets.stall, sizeof(r->sockets.stall));
         }
         if (worst == QUEUE_BLOCKED || (worst == QUEUE_ABANDONED && !is_starting(r)))
-                group_on_hung_program(g, r, worst == QUEUE_BLOCKED);
+                handle_hang(g, r, stalled, worst == QUEUE_BLOCKED);
 }
 
 static void on_round_done(void *user)
@@ -95,7 +121,8 @@ static void run_round(void *user)
 }
 
 /* Stores the program at index `*count`. Returns whether the last round had another one there. */
-static bool add_program(struct socket_monitor *m, const struct resource *r, size_t *count)
+static bool add_program(struct socket_monitor *m, const struct resource *r,
+                        const struct program_processes *program, size_t *count)
 {
         struct survey *s = &m->survey;
         size_t i = *count;
@@ -104,10 +131,10 @@ static bool add_program(struct socket_monitor *m, const struct resource *r, size
             !ARRAY_RESERVE(s->program, m->program_capacity, i + 1) ||
             !ARRAY_RESERVE(s->activity, m->activity_capacity, i + 1))
                 return true;
-        bool is_new = i >= (size_t)s->program_count || m->run[i] != r->sockets.run;
+        bool is_new = i >= (size_t)s->program_count || m->run[i] != r->sockets.run ||
+                      strcmp(s->program[i].container, program->container) != 0;
         m->run[i] = r->sockets.run;
-        s->program[i] = (struct program_processes){0};
-        r->ops->get_processes(r, &s->program[i]);
+        s->program[i] = *program;
         ++*count;
         return is_new;
 }
@@ -131,6 +158,7 @@ static void list_virtual_ips(struct socket_monitor *m)
 static void begin_round(void *user)
 {
         struct socket_monitor *m = user;
+        struct program_processes program;
         bool has_changed = false;
         size_t count = 0;
 
@@ -138,8 +166,9 @@ static void begin_round(void *user)
                 return;
         for (const struct resource_group *g = m->context->groups; g; g = g->next)
                 for (size_t i = 0; i < g->count; i++)
-                        if (is_watched(g, g->resource[i]))
-                                has_changed |= add_program(m, g->resource[i], &count);
+                        for (size_t k = 0;
+                             is_watched(g, g->resource[i]) && get_program(g->resource[i], k, &program); k++)
+                                has_changed |= add_program(m, g->resource[i], &program, &count);
         m->survey.has_new_programs = has_changed || count != (size_t)m->survey.program_count;
         m->survey.program_count = (int)count;
         list_virtual_ips(m);
@@ -205,14 +234,19 @@ static void raise_problems(const struct resource *r, const struct problem_sink *
         text_format(object, sizeof(object), "%s %s", r->ops->name, r->config.name);
         about.group = r->group;
         about.object = object;
-        about.warnings_only = config_resource_is_independent(&r->config) || r->maintenance;
+        about.warnings_only =
+                config_resource_is_independent(&r->config) || r->maintenance || r->state != RESOURCE_STARTED;
         if (r->sockets.misaddressed_port)
                 problem_raise(
                         &about, &problem_udp_reply_source,
                         "requests to UDP port %u of %s are answered from %s, and clients discard such replies",
                         r->sockets.misaddressed_port, ip_format(&r->sockets.asked, asked),
                         ip_format(&r->sockets.replied_from, source));
-        if (r->sockets.stall[0])
+        if (r->sockets.stall[0] && r->state != RESOURCE_STARTED)
+                problem_set_remedy(
+                        problem_raise(&about, &problem_service_unresponsive, "%s", r->sockets.stall),
+                        "find out what the replica is waiting for, or kill it; haven then restarts it");
+        else if (r->sockets.stall[0])
                 problem_set_remedy(
                         problem_raise(&about, &problem_service_unresponsive, "%s", r->sockets.stall),
                         "find out what the program is waiting for, or run 'haven restart %s %s'", r->group,

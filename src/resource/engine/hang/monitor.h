@@ -1,4 +1,4 @@
-/* Watches the sockets of all `service` and `process` resources on this node in a thread, with or without a health check. */
+/* Watches the sockets of the resources' programs and containers on this node in a thread, with or without a health check. */
 #pragma once
 
 #include "resource/engine/resource_ops.h"

@@ -89,6 +89,8 @@ void survey_examine_processes(struct survey *s)
                 s->socket[i].owner = HANG_NOBODY;
                 s->socket[i].has_running_holder = false;
         }
+        for (int i = 0; i < s->program_count; i++)
+                s->activity[i].member = 0;
         for (pid_t pid, parent; (pid = proc_next_pid(proc));) {
                 char state = proc_read_state(pid, &parent);
                 int program = state && state != 'Z'
@@ -97,6 +99,8 @@ void survey_examine_processes(struct survey *s)
                 if (program == HANG_NOBODY)
                         continue;
                 claim_sockets(s, program, pid, state);
+                if (!s->activity[program].member)
+                        s->activity[program].member = pid;
                 if (s->activity[program].is_wanted)
                         examine_activity(&s->activity[program], pid);
         }
@@ -110,4 +114,15 @@ int survey_borrow_socket(const struct listening_socket *l)
 
         return fd != -1 && fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode) && st.st_ino == l->inode ? take_fd(&fd)
                                                                                                 : -1;
+}
+
+int survey_find_responder(const struct survey *s, const struct listening_socket *l)
+{
+        if (l->owner != HANG_NOBODY || l->protocol != IPPROTO_UDP || l->network != HANG_NOBODY)
+                return l->owner;
+        for (int i = 0; i < s->program_count; i++)
+                for (size_t k = 0; k < CONTAINER_UDP_PORTS_MAX; k++)
+                        if (s->program[i].published_udp_port[k] == l->port)
+                                return i;
+        return HANG_NOBODY;
 }

@@ -28,10 +28,11 @@ static bool has_option(int fd, int level, int name)
         return getsockopt(fd, level, name, &on, &(socklen_t){sizeof(on)}) == 0 && on;
 }
 
-static bool might_reply_wrongly(const struct listening_socket *l)
+static bool might_reply_wrongly(const struct survey *s, const struct listening_socket *l)
 {
-        if (l->protocol != IPPROTO_UDP || !l->is_server || l->owner == HANG_NOBODY || l->port == DHCP_PORT ||
-            l->port == DHCPV6_PORT || !ip_equal(&l->ip, &(struct ip){.family = l->ip.family}))
+        if (l->protocol != IPPROTO_UDP || !l->is_server || l->network != HANG_NOBODY ||
+            survey_find_responder(s, l) == HANG_NOBODY || l->port == DHCP_PORT || l->port == DHCPV6_PORT ||
+            !ip_equal(&l->ip, &(struct ip){.family = l->ip.family}))
                 return false;
         auto_close int fd = survey_borrow_socket(l);
         return fd == -1 ||
@@ -85,7 +86,7 @@ static void update_ports(struct reply_sampler *r, const struct survey *s)
 
         for (size_t i = 0; r->virtual_ip_count > 0 && i < s->socket_count && count < REPLY_PORTS_MAX; i++)
                 if ((count == 0 || port[count - 1] != s->socket[i].port) &&
-                    might_reply_wrongly(&s->socket[i]))
+                    might_reply_wrongly(s, &s->socket[i]))
                         port[count++] = s->socket[i].port;
         if (count == r->port_count && memcmp(port, r->port, count * sizeof(*port)) == 0)
                 return;
@@ -114,7 +115,8 @@ static void record_reply(struct survey *s, uint16_t port, const struct wrong_rep
 {
         for (size_t i = 0; i < s->socket_count; i++) {
                 struct wrong_reply *w = &s->socket[i].wrong_reply;
-                if (s->socket[i].protocol != IPPROTO_UDP || s->socket[i].port != port)
+                if (s->socket[i].protocol != IPPROTO_UDP || s->socket[i].port != port ||
+                    s->socket[i].network != HANG_NOBODY)
                         continue;
                 if (!ip_equal(&seen->asked, &seen->source))
                         *w = *seen;

@@ -21,7 +21,7 @@
 
 struct listing {
         const struct survey *previous;
-        int protocol;
+        int network, protocol;
         unsigned first_client_port, last_client_port;
         struct listening_socket *socket;
         size_t count, capacity;
@@ -35,6 +35,7 @@ static int add_socket(struct listing *list, const struct listening_socket *fresh
                 return MNL_CB_ERROR;
         struct listening_socket *l = &list->socket[list->count++];
         *l = old ? *old : *fresh;
+        l->network = list->network;
         if (old && old->length > 0 && fresh->length >= old->length)
                 l->stall.rounds++;
         else
@@ -101,21 +102,36 @@ static int compare_sockets(const void *a, const void *b)
         return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-/* A socket that is missed because of an error only loses its history. */
-static void list_sockets(struct survey *s)
+/* Lists the sockets of the thread's network namespace. A socket that is missed because of an error only loses its history. */
+static void list_network(struct listing *list)
 {
         const struct unix_diag_req request = {
                 .sdiag_family = AF_UNIX, .udiag_states = 1 << STATE_LISTEN, .udiag_show = UDIAG_SHOW_RQLEN};
-        struct listing list = {.previous = s, .protocol = IPPROTO_TCP};
         char range[32];
 
         if (file_read_head("/proc/sys/net/ipv4/ip_local_port_range", range, sizeof(range)) <= 0 ||
-            sscanf(range, "%u %u", &list.first_client_port, &list.last_client_port) != 2)
-                list.last_client_port = UINT16_MAX;
-        (void)dump_inet(IPPROTO_TCP, 1 << STATE_LISTEN, INET_DIAG_SKMEMINFO, 0, on_inet_socket, &list);
-        list.protocol = IPPROTO_UDP;
-        (void)dump_inet(IPPROTO_UDP, 1 << STATE_CLOSE, INET_DIAG_SKMEMINFO, 0, on_inet_socket, &list);
-        (void)diag_dump_sockets(&request, sizeof(request), on_unix_socket, &list);
+            sscanf(range, "%u %u", &list->first_client_port, &list->last_client_port) != 2) {
+                list->first_client_port = 0;
+                list->last_client_port = UINT16_MAX;
+        }
+        list->protocol = IPPROTO_TCP;
+        (void)dump_inet(IPPROTO_TCP, 1 << STATE_LISTEN, INET_DIAG_SKMEMINFO, 0, on_inet_socket, list);
+        list->protocol = IPPROTO_UDP;
+        (void)dump_inet(IPPROTO_UDP, 1 << STATE_CLOSE, INET_DIAG_SKMEMINFO, 0, on_inet_socket, list);
+        (void)diag_dump_sockets(&request, sizeof(request), on_unix_socket, list);
+}
+
+/* The inodes of sockets are unique across namespaces. */
+static void list_sockets(struct survey *s)
+{
+        struct listing list = {.previous = s, .network = HANG_NOBODY};
+
+        list_network(&list);
+        for (list.network = 0; list.network < s->program_count; list.network++)
+                if (survey_has_own_network(s, list.network) && survey_enter_network(s, list.network)) {
+                        list_network(&list);
+                        (void)survey_enter_network(s, HANG_NOBODY);
+                }
         if (list.count > 0)
                 qsort(list.socket, list.count, sizeof(*list.socket), compare_sockets);
         free(s->socket);
@@ -153,14 +169,17 @@ static int on_connection(const struct nlmsghdr *m, void *user)
         return MNL_CB_OK;
 }
 
-static bool has_tcp_progress(struct listening_socket *l)
+static bool has_tcp_progress(const struct survey *s, struct listening_socket *l)
 {
         struct queue_stall *q = &l->stall;
         struct connections c = {.wanted = q->oldest};
-        bool is_complete = dump_inet(IPPROTO_TCP, 1 << STATE_ESTABLISHED | 1 << STATE_CLOSE_WAIT,
+        bool is_complete = (l->network == HANG_NOBODY || survey_enter_network(s, l->network)) &&
+                           dump_inet(IPPROTO_TCP, 1 << STATE_ESTABLISHED | 1 << STATE_CLOSE_WAIT,
                                      INET_DIAG_INFO, l->port, on_connection, &c);
         bool has_progress = !is_complete || !c.has_wanted || c.served != q->served;
 
+        if (l->network != HANG_NOBODY)
+                (void)survey_enter_network(s, HANG_NOBODY);
         q->served = c.served;
         q->has_clients = c.has_clients;
         q->oldest = c.has_wanted ? q->oldest : c.oldest;
@@ -204,7 +223,7 @@ static enum queue_verdict judge_queue(const struct survey *s, struct listening_s
         struct queue_stall *q = &l->stall;
         unsigned long long used = a->cpu_ticks - q->cpu_ticks;
         bool is_unread =
-                l->is_server && !(l->protocol == IPPROTO_TCP ? has_tcp_progress : has_udp_progress)(l);
+                l->is_server && !(l->protocol == IPPROTO_TCP ? has_tcp_progress(s, l) : has_udp_progress(l));
         /* A program whose processor time is limited by signals is suspended most of the time, but makes progress. */
         bool is_blocked = (!l->has_running_holder || (a->has_blocked && !a->can_continue)) &&
                           (used == 0 || (is_unread && a->can_continue));
@@ -225,11 +244,14 @@ void survey_run(struct survey *s)
 {
         bool needs_processes = false;
 
-        list_sockets(s);
         for (int i = 0; i < s->program_count; i++)
-                s->activity[i] = (struct program_activity){0};
-        if (s->has_new_programs)
+                s->activity[i] =
+                        (struct program_activity){.member = s->has_new_programs ? 0 : s->activity[i].member};
+        if (!survey_identify_networks(s) || s->has_new_programs) {
                 survey_examine_processes(s);
+                (void)survey_identify_networks(s);
+        }
+        list_sockets(s);
         for (size_t i = 0; i < s->socket_count; i++) {
                 const struct listening_socket *l = &s->socket[i];
                 needs_processes |= is_suspect(l) || (l->is_server && !l->is_resolved);

@@ -22,6 +22,7 @@ struct listening_socket {
         uint16_t port;
         uint32_t length, drops; /* `length` counts connections, or for UDP bytes. */
         bool is_server; /* It is TCP, or UDP with a port that the kernel does not assign to clients. */
+        int network;    /* The container in whose network namespace the socket is, or HANG_NOBODY. */
 
         bool is_resolved; /* The next four members are valid. */
         int owner;        /* The index of a program, or HANG_NOBODY. */
@@ -54,6 +55,8 @@ struct program_activity {
         bool can_continue; /* A thread waits for something other than the program itself. */
         bool waits_for_disk;
         unsigned long long cpu_ticks;
+        pid_t member; /* The first process that the last examination has found, or 0. It outlasts the round. */
+        ino_t network; /* Identifies a container's network namespace, or is 0. */
 };
 
 struct survey {
@@ -74,3 +77,15 @@ struct listening_socket *survey_find_socket(const struct survey *s, uint32_t ino
 void survey_examine_processes(struct survey *s);
 /* Returns a duplicate of the owner's descriptor, or -1. That needs Linux 5.6 and CAP_SYS_PTRACE. */
 int survey_borrow_socket(const struct listening_socket *l);
+/* Returns the socket's owner, or else the container for which the engine's proxy has the UDP socket, or HANG_NOBODY. */
+int survey_find_responder(const struct survey *s, const struct listening_socket *l);
+
+/* ---- networks.c ---- */
+
+/* Sets `network` of the containers. Returns false if a container's `member` is gone. */
+bool survey_identify_networks(struct survey *s);
+/* Returns whether the program is the first one in a network namespace other than the node's. */
+bool survey_has_own_network(const struct survey *s, int program);
+/* Moves the calling thread to a container's network namespace, or with HANG_NOBODY to the node's. Returns false if that
+ * fails. */
+bool survey_enter_network(const struct survey *s, int program);

@@ -189,12 +189,13 @@ static void command_helpers(struct compose_resource *c)
                 c->remedy = record.node[0] ? (enum compose_remedy)record.remedy : REMEDY_NONE;
         }
         command_helper(&c->watcher,
-                       json_pack("{s:I, s:b, s:b, s:b, s:b, s:s, s:I, s:I}", "run", c->run,
+                       json_pack("{s:I, s:b, s:b, s:b, s:b, s:s, s:I, s:I, s:O*}", "run", c->run,
                                  "keeps_containers", compose_has_last_run_here(r, &record), "is_passive",
                                  mode == GUARD_FREEZE || (r->maintenance && r->state != RESOURCE_STARTING),
                                  "is_managed", is_managed(r, &record), "is_current",
                                  compose_is_current(r, &record), "services", record.services, "recheck",
-                                 (json_int_t)c->recheck_generation, "examination", c->examination));
+                                 (json_int_t)c->recheck_generation, "examination", c->examination, "hung",
+                                 c->hung));
 }
 
 /* --- Results --- */
@@ -359,6 +360,7 @@ static void compose_destroy(struct resource *r)
         destroy_helper(&as_compose(r)->guard);
         destroy_helper(&as_compose(r)->watcher);
         loop_timer_free(as_compose(r)->timer);
+        json_decref(as_compose(r)->hung);
 }
 
 /* The results follow from the timer, so that no report is nested in another. */
@@ -525,6 +527,8 @@ const struct resource_ops resource_ops_compose = {
         .on_lease_expired = compose_freeze,
         .on_timeout = compose_on_timeout,
         .set_ready = compose_set_ready,
+        .get_part = compose_get_part,
+        .on_hung_part = compose_on_hung_part,
         .examine = compose_examine,
         .teardown = compose_teardown,
         .status_detail = compose_status_detail,

@@ -49,6 +49,7 @@ struct compose_resource {
         instant last_stray;
         json_int_t examination;
         instant examination_began;
+        json_t *hung; /* The member of that name in the watcher's command, or NULL. */
 };
 
 /* --- record.c --- */
@@ -70,3 +71,10 @@ void compose_delete_record(const struct resource *r);
 const char *compose_find_obstacle(const struct compose_resource *c);
 bool compose_has_unreplicated_state(const struct compose_resource *c);
 void compose_report_problems(struct resource *r, const struct problem_sink *to);
+
+/* --- hang.c --- */
+
+/* These implement resource_ops.get_part and resource_ops.on_hung_part. */
+bool compose_get_part(const struct resource *r, size_t index, struct program_processes *ret_processes);
+void compose_on_hung_part(struct resource *r, const struct program_processes *part, const char *why,
+                          bool is_certain);

@@ -8,6 +8,7 @@
 
 #include "base/problem/problem.h"
 #include "base/problem/types.h"
+#include "resource/engine/hang/diagnosis.h"
 #include "resource/types/ocf/crm_tools.h"
 
 #include <errno.h>
@@ -216,6 +217,31 @@ static void promotable_report_problems(struct resource *r, const struct problem_
                 problem_raise(to, &problem_instance_not_promotable, "%s", promotion_blocked_reason(p));
 }
 
+/* A server need not serve during a change of its role. */
+static bool promotable_get_part(const struct resource *r, size_t index,
+                                struct program_processes *ret_processes)
+{
+        const struct promotable_resource *p = (const struct promotable_resource *)r;
+
+        program_get_processes(p->instance, ret_processes);
+        return index == 0 && p->instance->state == RESOURCE_STARTED && p->change == CHANGE_NONE &&
+               p->role == promotable_desired_role(p);
+}
+
+/* The instance fails as it does in a health check, which might be waiting for the server. */
+static void promotable_on_hung_part(struct resource *r, const struct program_processes *part, const char *why,
+                                    bool is_certain)
+{
+        struct resource *instance = as_promotable_resource(r)->instance;
+
+        if (!promotable_get_part(r, 0, &(struct program_processes){0}) ||
+            !(is_certain ||
+              promotable_has_elapsed(instance->sockets.since, ocf_action_timeout(instance, PROGRAM_START))))
+                return;
+        ocf_abort_action(instance);
+        resource_report_phrase(instance, RESOURCE_EV_FAILED, "is hung: %s", why);
+}
+
 const struct resource_ops resource_ops_promotable = {
         .name = "ocf",
         .size = sizeof(struct promotable_resource),
@@ -224,6 +250,8 @@ const struct resource_ops resource_ops_promotable = {
         .start = promotable_start,
         .stop = promotable_stop,
         .probe = promotable_probe,
+        .get_part = promotable_get_part,
+        .on_hung_part = promotable_on_hung_part,
         .on_timeout = promotable_on_timeout,
         .reconfigure = promotable_reconfigure,
         .set_ready = promotable_set_ready,
