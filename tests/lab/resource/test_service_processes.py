@@ -181,3 +181,15 @@ def test_daemon_that_an_init_script_starts_through_su_is_restarted_and_stopped(l
     wait_for(lambda: alpha.machine.pids("tail"), 30, "the daemon runs")
     c.haven("stop", "web", "--wait")
     assert not alpha.machine.pids("tail")
+
+
+def test_copy_of_an_init_script_lets_haven_kill_a_daemon_of_su(lab, servers):
+    """`su` begins late, and the start action waits for it. The daemon ignores the stop action. In /etc/init.d, the script
+    would pass each action on to systemd."""
+    daemon = "setsid env --ignore-signal=TERM tail -f /dev/null >/dev/null 2>&1 & echo $! >/run/app.pid"
+    command = "(sleep 1; su -c '%s') & until test -s /run/app.pid; do sleep 0.1; done" % daemon
+    c = start(servers, "script app { command = /usr/local/bin/app  stop-timeout = 3s }", units=LOGIND,
+              prepare=START_LOGIND + init_scripts(lab, command) + "install -D /etc/init.d/app /usr/local/bin/app")
+    assert c.machine("alpha").pids("tail")
+    c.haven("stop", "web", "--wait")
+    assert not c.machine("alpha").pids("tail") and told(c["alpha"], "program-killed")
