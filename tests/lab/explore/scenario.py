@@ -9,6 +9,7 @@ import itertools
 import random
 
 from .faults import ACTIONS
+from .paging import LOSSES_OF_A_NODE
 from .workloads import WORKLOADS
 
 # The first value is the one to which a failed scenario is shrunk.
@@ -35,7 +36,7 @@ SIMULATED_SETTINGS = {**SETTINGS, "arbiter": ["witness", "none", "ping", "disk",
 SIMULATED_WORKLOADS = ["everywhere", "process", "warm"]
 QUIET_TIME = 7200
 WAITS = [0, 0.3, 1, 4, 12, "judge", "judge", "judge", "judge"]
-LONG_WAITS = [75] * 7 + [930]  # For the notification of an outage, and of lost redundancy.
+OUTAGE_WAIT, REDUNDANCY_WAIT = 75, 930  # For the notification of an outage, and of a lost node.
 
 
 def is_strong(s):
@@ -102,7 +103,8 @@ def generate(seed, simulated=False):
         if is_valid(s):
             history = generate_history(chance, s)
             if simulated:
-                chance.choice([step for step in history if "do" in step])["lasts"] = chance.choice(LONG_WAITS)
+                step = chance.choice([step for step in history if "do" in step])
+                step["lasts"] = REDUNDANCY_WAIT if step["do"] in LOSSES_OF_A_NODE and chance.random() < 0.25 else OUTAGE_WAIT
             return {"seed": seed, **s, "history": history}
 
 
