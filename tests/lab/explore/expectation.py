@@ -168,3 +168,12 @@ class Expectation:
     def may_have_split(self, actions):
         """Whether a weak quorum has allowed two owners."""
         return not is_strong(self.s) and any(action.name in NODE_FAULTS[1:] for action in actions)
+
+    def is_split(self):
+        """Whether both sides may serve now. Neither knows that clients still send to the other one after it has stopped."""
+        return not is_strong(self.s) and bool(self.site.actions("partition"))
+
+    def commands_in_doubt(self):
+        """The commands whose undoing may have been discarded with one side's state."""
+        return [action for action in self.history if action.name in ("stop", "standby", "maintenance") and action.status is not None
+                and self.may_have_split(self.history)]

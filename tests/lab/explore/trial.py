@@ -95,6 +95,7 @@ class Trial:
         health = {status["health"] for status in statuses.values()}
         self.ok_since = (self.ok_since or now()) if health == {"ok"} and len(statuses) == self.s["nodes"] else None
         is_excused = self.expect.lasting("stop", "maintenance", "packet-loss") or any(map(self.expect.is_invisible, self.site.workloads))
+        is_excused = is_excused or self.expect.is_split() or self.expect.commands_in_doubt()
         if "critical" in health or not health or is_excused:
             self.critical_at = now()
         for workload, client in self.site.clients.items():
@@ -211,6 +212,9 @@ class Trial:
 
     def recover(self):
         """After the last fault, clients are served without a command, or else the printed command ends the outage."""
+        if commands := self.expect.commands_in_doubt():
+            self.pause(SETTLE_TIME)
+            self.site.unfinished += commands
         if not self.wait(lambda: not self.site.unfinished, RECOVERY_TIME):
             raise Violation("recovery", "'haven %s' keeps failing" % " ".join(self.site.unfinished[0].undoing_words()))
         for _ in range(len(self.site.workloads) + 1):
