@@ -174,7 +174,8 @@ and a placeholder in *url* or *header*. See *EXAMPLES*.
 
 A template with both *{{action}}* and *{{incident}}* resolves every key that it has triggered. Such an alert always reports incidents
 instead of events, and *on* selects their types. A *split*, *blocked* or *fenced* event has its own key, which is resolved when the group or
-node has no problem of that severity left.
+node has no problem of that severity left. If one node has triggered a key and another has resolved it, the first repeats the end after
+30 s, because it cannot know which arrived last.
 
 # SETTINGS
 

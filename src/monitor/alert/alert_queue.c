@@ -434,6 +434,7 @@ static void finish_batch(struct alert_destination *dest, const char *left)
 
                 if (r == NULL || !read_notification(r, &n))
                         continue;
+                open_keys_note_delivery(queue, &n);
                 for (const char *at = left; *at != '\0';
                      at += strcspn(at, "\n") + (strchr(at, '\n') != NULL)) {
                         snprintf(n.recipient, sizeof(n.recipient), "%.*s", (int)strcspn(at, "\n"), at);
@@ -651,6 +652,8 @@ static void deliver_batch(struct alert_destination *dest, const struct config_al
 
         if (setup.count == 0)
                 return;
+        for (size_t i = 0; i < setup.count; i++)
+                open_keys_note_attempt(queue, a, &notice[i]);
         if (dest->omit_text) {
                 notice[0].summary[0] = '\0';
                 text_copy(
@@ -873,6 +876,7 @@ void alert_queue_free(struct alert_queue *queue)
                         delivery_abort(dest->delivery);
                 free(dest);
         }
+        free(queue->open_keys);
         uv_close((uv_handle_t *)&queue->timer, loop_free_handle_data);
 }
 

@@ -82,6 +82,10 @@ void alert_queue_set_role(struct alert_queue *queue, enum alert_queue_role role)
  * passed. */
 void alert_queue_deliver_due(struct alert_queue *queue);
 
+/* Queues the end of each incident that this node has reported to a pager and that the cluster has closed since.
+ * Call this every second. */
+void alert_queue_resolve_abandoned_keys(struct alert_queue *queue);
+
 struct alert_queue_status {
         size_t waiting;
         int64_t oldest_wall_us; /* Creation time of the oldest pending notification, or 0 if there is none. */

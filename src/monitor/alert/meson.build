@@ -1,6 +1,6 @@
 alert_lib = static_library(
   'alert', 'alert_queue.c', 'chat_format.c', 'delivery.c', 'delivery_history.c', 'delivery_probe.c',
-  'notification.c', 'pending_order.c', 'queue_status.c',
+  'notification.c', 'open_keys.c', 'pending_order.c', 'queue_status.c',
   dependencies: [base, config, problem, watch, child, uv, jansson], include_directories: inc)
 alert = declare_dependency(link_with: alert_lib, dependencies: [base, config, problem, watch, child, uv, jansson],
                            include_directories: inc)

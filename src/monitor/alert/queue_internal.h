@@ -1,4 +1,4 @@
-/* The state of the alert queue, which alert_queue.c changes and queue_status.c describes. */
+/* The state of the alert queue, which alert_queue.c and open_keys.c change and queue_status.c describes. */
 #pragma once
 
 #include "monitor/alert/alert_queue.h"
@@ -39,6 +39,12 @@ struct alert_destination {
         char last_error[DELIVERY_REASON_SIZE];
 };
 
+/* An incident that this node has reported to a pager. */
+struct open_key {
+        struct notification failure;
+        instant expected_at; /* When the replicated state last promised an end. */
+};
+
 struct alert_queue {
         uv_loop_t *loop;
         const struct config *config;
@@ -56,6 +62,8 @@ struct alert_queue {
         uv_timer_t timer; /* The queue is freed after libuv has closed this handle. */
         uint32_t counter;
         int64_t newest_us; /* Timestamp of the latest notification created on this node. */
+        struct open_key *open_keys;
+        size_t open_key_count, open_key_capacity;
 };
 
 static inline bool read_notification(const struct alert_record *r, struct notification *ret_notice)
@@ -68,3 +76,8 @@ const struct config_alert *alert_queue_find_alert(const struct alert_queue *queu
 /* Returns the time until the rate limit allows a message of this urgency. */
 span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a,
                                   enum alert_urgency urgency);
+
+/* open_keys.c. An attempt that seems to fail can still have reached the receiver. */
+void open_keys_note_attempt(struct alert_queue *queue, const struct config_alert *a,
+                            const struct notification *n);
+void open_keys_note_delivery(struct alert_queue *queue, const struct notification *n);

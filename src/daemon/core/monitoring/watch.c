@@ -451,6 +451,7 @@ static void on_tick(void *user)
                 monitoring_update_excuses(mon);
                 monitoring_announce_problems(mon, get_alert_delivery_role(mon, instant_now()));
                 monitoring_update_incidents(mon, get_alert_delivery_role(mon, instant_now()));
+                alert_queue_resolve_abandoned_keys(mon->alert_queue);
         }
         monitoring_publish_check_results(mon);
 }
