@@ -19,6 +19,7 @@ NODE_OFFLINE = 0.5 + 5
 SERVER_DOWN, SERVER_UP = 3 + 3, 2 + CLEAR_DELAY
 LATENCY = 4  # Problems and incidents are each examined once a second.
 MAIL_LATENCY = LATENCY + 5  # the default of `gather`
+FILE_CHECK = 'check command { command = "/usr/bin/test ! -e /run/broken" }'
 DIRECTOR = """
 group lb {
     nodes = {alpha, beta}
@@ -271,6 +272,40 @@ def test_incidents_that_both_sides_have_recorded_are_closed(lab, cluster, cut):
     lab.plug(c.machine(cut))
     sleep(180)
     assert pager.open() == []
+
+
+def test_failure_from_an_old_copy_of_the_queue_is_closed(lab, cluster):
+    """beta is off while alpha delivers the failure and its end. It then boots alone, and delivers the failure again."""
+    pager = Pager(lab)
+    c = start(cluster(arbiter="none", extra=pager.section, groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", FILE_CHECK)]))
+    pager.reply("429 60")
+    for machine in c.machines():
+        machine.run("touch", "/run/broken")
+    wait_for(pager.requests, 60, "the first attempt")
+    sleep(1)
+    c.power_cut("beta")
+    pager.reply("202")
+    c.machine("alpha").run("rm", "/run/broken")
+    sleep(120)
+    assert pager.open() == ["error down beta"]
+    c.power_cut("alpha")
+    c.power_on("beta")
+    pager.wait_open("critical down web", 30)
+    c.power_on("alpha")
+    sleep(20)
+    c["alpha"].haven("clear", "web")
+    sleep(400)
+    assert pager.open() == []
+
+
+def test_failed_switchover_is_no_outage(lab, cluster):
+    pager = Pager(lab)
+    app = "process app { command = \"/bin/sh -c 'sleep 1; test ! -e /run/broken && exec sleep 1d'\"  ready-after = 2s  warm = yes }"
+    c = start(cluster(extra=pager.section, groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", first=app, failback="manual")]))
+    c.machine("beta").run("touch", "/run/broken")
+    c["alpha"].haven("move", "web", "beta", check=False)
+    sleep(60)
+    assert {r["severity"] for r in pager.accepted() if r["action"] == "trigger"} == {"error"}
 
 
 def test_outage_is_repeated_escalated_and_acknowledged(lab, cluster, post):

@@ -340,7 +340,9 @@ static struct problem identify_event(const struct core *core, const char *kind, 
                                                     : problem_node_offline.code);
         text_format(p.object, sizeof(p.object), "%s %s", g >= 0 ? "group" : "node", subject);
         text_copy(g >= 0 ? p.group : p.node, PROBLEM_NAME_SIZE, subject);
-        if (g >= 0 && a && a->owner == core->self)
+        /* The target of a switchover can fail while the source still serves. */
+        uint8_t server = a ? cluster_serving_node(core->cluster, (uint8_t)g, instant_now()) : NODE_NONE;
+        if (a && a->owner == core->self && (server == NODE_NONE || server == core->self))
                 p.severity = SEVERITY_SERVICE_DOWN;
         else if (g >= 0)
                 text_copy(p.node, sizeof(p.node), core->config->node[core->self].name);

@@ -311,7 +311,7 @@ static void raise_enabled_group_problems(struct core *core, int group, const str
                 /* Without a lease, this node's view of the group may be outdated. The cause is already listed
                  * as the problem no-quorum. */
                 return;
-        else if (state != GROUP_STARTED && is_transient_state(state, reason.code) &&
+        else if (state != GROUP_STARTED && !is_preparing && is_transient_state(state, reason.code) &&
                  cluster_is_retrying_group(core->cluster, (uint8_t)group))
                 /* The problem lasts through the attempts, so that it causes one alert. */
                 raise_group_state_problem(
