@@ -34,6 +34,8 @@ class Installation:
         self.web2 = debian.add("web2", 2, available=self.available, kind=kind)
         self.web1.sh("NEEDRESTART_SUSPEND=1 apt-get install -y -q --no-install-recommends " + " ".join(self.packages), timeout=900)
         self.install()
+        if kind:  # The next boot would start this unit, if the installation has added Python's binary format.
+            self.web1.sh("systemctl start systemd-binfmt")
         self.web1.sh("sync -f /")
         self.writer = self.client.serve("writer", sys.executable, HERE + "/writer.py", self.name, *self.kinds)
         self.wait_served()
