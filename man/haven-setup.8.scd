@@ -115,7 +115,8 @@ attempts.
 . haven records the state of the units, installs the tools for replication, adds the node's address, and opens its ports in the firewall.
 . _NODE_ and the witness join. _second-server.md_ describes what *haven join* does.
 . havend starts with the groups in maintenance, and _NODE_ in standby. The services are not affected.
-. The maintenance ends. The virtual IP is briefly absent. With a database, the database and the services restart.
+. The maintenance ends. The virtual IP is briefly absent. With a database, the database and the services restart, and _NODE_ is
+  in maintenance meanwhile.
 . If the groups do not start or their checks do not pass, the server returns to its former state, as with *haven teardown*.
 . haven disables the units, and copies the data to _NODE_ while this node serves. A volume restarts the services once.
 . The alerts take effect. The command prints the cluster's health, and offers a drill.

@@ -37,6 +37,25 @@ static bool is_in_maintenance(const struct view *v, const struct config_group *g
         return shown && shown->maintenance[0];
 }
 
+/* `kind` is "group" or "node". */
+static bool set_maintenance(const struct handover *h, const char *kind, const char *name, bool on)
+{
+        return cli_command(h->args->socket, json_pack("{s:s, s:b, s:s, s:s}", "command", "maintenance", "on",
+                                                      on, kind, name, "who", cli_user_name())) == CLI_OK;
+}
+
+/* The first copy of a database would compete with the start of the services. */
+static bool hold_replicas(const struct handover *h, bool on)
+{
+        return !has_database(h->plan) || set_maintenance(h, "node", h->plan->node[h->peer].name, on);
+}
+
+/* havend has given a database's unit a drop-in. systemd answers no request until it has reloaded its units. */
+static bool wait_for_systemd(const struct handover *h)
+{
+        return !has_database(h->plan) || TOOL_RUN("systemctl", "show", "--property=Version");
+}
+
 static bool start_groups(const struct handover *h)
 {
         const struct config *c = h->plan;
@@ -48,10 +67,18 @@ static bool start_groups(const struct handover *h)
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)
                 good = !has_database(c) || !is_in_maintenance(v, g) || stop_services(g);
         for (const struct config_group *g = c->group; good && g < c->group + c->group_count; g++)
-                good = cli_command(h->args->socket,
-                                   json_pack("{s:s, s:b, s:s, s:s}", "command", "maintenance", "on", false,
-                                             "group", g->name, "who", cli_user_name())) == CLI_OK;
+                good = set_maintenance(h, "group", g->name, false);
         return good;
+}
+
+static bool switch_services(const struct handover *h)
+{
+        /* The work that havend's start has caused must not prolong the interruption. */
+        if (has_database(h->plan) && !handover_wait_for_cluster(h))
+                return false;
+        printf("handing the services over to haven\n");
+        fflush(stdout);
+        return network_detach_routes(h->plan) && start_groups(h) && handover_wait_for_service(h);
 }
 
 static void go_back(const struct handover *h)
@@ -72,12 +99,13 @@ static void go_back(const struct handover *h)
 
 bool handover_switch(const struct handover *h)
 {
-        bool good = handover_wait_for_cluster(h);
+        printf("starting the cluster\n");
+        bool good = handover_wait_for_cluster(h) && wait_for_systemd(h) && hold_replicas(h, true);
 
-        if (good)
-                printf("handing the services over to haven\n");
-        fflush(stdout);
-        good = good && network_detach_routes(h->plan) && start_groups(h) && handover_wait_for_service(h);
+        if (good) {
+                good = switch_services(h);
+                good = hold_replicas(h, false) && good;
+        }
         if (!good)
                 go_back(h);
         return good;

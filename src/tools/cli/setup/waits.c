@@ -41,7 +41,6 @@ static enum goal_state wait_with_progress(const struct handover *h, struct goal 
 
         goal->user = &progress;
         goal->on_progress = print_progress;
-        goal->polls = true;
         fflush(stdout);
         enum goal_state state = goal_wait(goal, h->args->socket, timeout);
         goal->user = NULL;
@@ -80,7 +79,6 @@ bool handover_wait_for_cluster(const struct handover *h)
 {
         struct goal goal = {.evaluate = evaluate_cluster, .settle = span_s(2), .patience = span_s(5)};
 
-        printf("starting the cluster\n");
         return wait_with_progress(h, &goal, CLUSTER_TIMEOUT) == GOAL_REACHED || !cli_fail("%s", goal.text);
 }
 
