@@ -3,6 +3,7 @@
 #include "database/postgresql/postgresql_internal.h"
 
 #include "base/text.h"
+#include "database/postgresql/config/settings.h"
 #include "database/postgresql/operations.h"
 #include "database/postgresql/replication/apply_delay.h"
 #include "database/postgresql/replication/failover_slots.h"
@@ -423,6 +424,9 @@ static void inspect_server(struct data_context *d)
                 save_wal_position(d);
         if (pg->state.managed && data_now_ms() >= pg->housekeeping_not_before)
                 run_housekeeping(d);
+        /* haven will restart this server. Clients then need not wait for the validation of its files. */
+        if (!pg->state.managed && d->desired.alone && !pg->files.validated)
+                (void)pg_settings_read(d);
         pg_failover_slots_inspect(d);
 }
 
