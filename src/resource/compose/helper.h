@@ -60,6 +60,8 @@ _Noreturn void watcher_main(const char *name, const char *cache, char *const *fi
 /* repair.c */
 /* Ends the current run, and prepares the one that the command names. */
 void repair_reset(struct watcher *w);
+/* Returns whether `compose up` is starting the whole project. */
+bool repair_is_starting(const struct watcher *w);
 /* Returns true if `compose up` has just ended. */
 bool repair_collect_up(struct watcher *w);
 /* Takes the next step toward a running project, and sets the phase. Returns true if it has changed a container. */

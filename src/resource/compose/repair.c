@@ -142,6 +142,11 @@ static void end_up(struct watcher *w)
         w->up.services = NULL;
 }
 
+bool repair_is_starting(const struct watcher *w)
+{
+        return w->up.pid && !w->up.services;
+}
+
 bool repair_collect_up(struct watcher *w)
 {
         char output[8192] = "";
@@ -527,7 +532,7 @@ bool repair_step(struct watcher *w)
                 judge_without_engine(w, before);
         else if (!w->has_begun)
                 begin_run(w);
-        else if (w->up.pid && !w->up.services)
+        else if (repair_is_starting(w))
                 raise_phase(w, COMPOSE_WAITING, "waiting for 'docker compose up'");
         else
                 has_acted = judge_project(w);

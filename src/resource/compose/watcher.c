@@ -66,6 +66,9 @@ static void handle_event(struct watcher *w, struct schedule *s, const json_t *ev
         const json_t *attributes = json_object_get(actor, "Attributes");
         const char *action = json_get_string(event, "Action");
 
+        /* Each query delays the start, after which all containers are examined. Only a restart policy cannot wait. */
+        if (repair_is_starting(w) && !TEXT_IS_ONE_OF(action, "create", "kill"))
+                return;
         if (json_has_string(event, "Type", "image") || TEXT_IS_ONE_OF(action, "create", "start", "destroy"))
                 s->assess_at = INSTANT_LONG_AGO;
         if (!json_has_string(event, "Type", "container") ||
@@ -228,8 +231,8 @@ void watcher_main(const char *name, const char *cache, char *const *files)
                                          {.fd = w.up.pidfd, .events = POLLIN}};
                 (void)poll(ready, ARRAY_SIZE(ready), wait_ms);
                 take_step(&w, &s);
-                wait_ms = instant_reached(instant_now(), s.refresh_at)            ? 0
-                          : w.run && (w.phase != COMPOSE_READY || w.is_examining) ? BUSY_TICK_MS
-                                                                                  : TICK_MS;
+                bool is_busy =
+                        w.run && !repair_is_starting(&w) && (w.phase != COMPOSE_READY || w.is_examining);
+                wait_ms = instant_reached(instant_now(), s.refresh_at) ? 0 : is_busy ? BUSY_TICK_MS : TICK_MS;
         }
 }
