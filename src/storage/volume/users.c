@@ -10,11 +10,12 @@
 #include "base/text.h"
 #include "storage/volume/volume.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MOUNT_TABLE_SIZE_MAX (16 * MIB)
+#define TABLE_SIZE_MAX (16 * MIB)
 
 /* The name is compared first, because other files might hang. In a container, the same name is another file. */
 static bool leads_into(int at, const char *link, const char *directory, bool must_be_writable)
@@ -57,20 +58,38 @@ static bool has_bind_mount(pid_t pid, const char *directory)
         const char *ending = memrchr(directory, '/', (size_t)(strrchr(directory, '/') - directory));
         auto_free char *table = NULL;
 
-        if (!ending ||
-            file_read_all(PATH_FORMAT("/proc/%d/mountinfo", pid), MOUNT_TABLE_SIZE_MAX, &table) <= 0)
+        if (!ending || file_read_all(PATH_FORMAT("/proc/%d/mountinfo", pid), TABLE_SIZE_MAX, &table) <= 0)
                 return false;
         (void)mount_unescape_path(table);
         return strstr(table, PATH_FORMAT("%s ", ending)) || strstr(table, PATH_FORMAT("%s/", ending));
 }
 
+/* One read of the list is much quicker than a link for each mapping. The list escapes newlines. */
+static bool might_map(pid_t pid, const char *directory)
+{
+        auto_free char *list = NULL;
+
+        return strchr(directory, '\n') ||
+               file_read_all(PATH_FORMAT("/proc/%d/maps", pid), TABLE_SIZE_MAX, &list) < 0 ||
+               strstr(list, directory);
+}
+
+/* Returns false for a kernel thread, and for a process that has exited. */
+static bool has_program(pid_t pid)
+{
+        return readlink(PATH_FORMAT("/proc/%d/exe", pid), &(char){0}, 1) != -1 || errno != ENOENT;
+}
+
 bool users_include(pid_t pid, const char *directory, enum directory_use use)
 {
+        if (!has_program(pid))
+                return false;
         if (leads_into(AT_FDCWD, PATH_FORMAT("/proc/%d/cwd", pid), directory, false) &&
             (use == USE_ANY || !has_terminal(pid)))
                 return true;
         return has_link_into(pid, "fd", directory, use != USE_ANY) ||
-               (use != USE_WRITING && has_link_into(pid, "map_files", directory, use != USE_ANY)) ||
+               (use != USE_WRITING && might_map(pid, directory) &&
+                has_link_into(pid, "map_files", directory, use != USE_ANY)) ||
                (use == USE_WRITING_INDIRECTLY && has_bind_mount(pid, directory));
 }
 
