@@ -12,6 +12,7 @@ BOOT_SECONDS = 600
 # With random addresses, QEMU translates each program anew. When its cache is full, it pauses the machine, which causes a failover.
 KERNEL_OPTIONS = "root=/dev/vda ro quiet console=ttyS0 net.ifnames=0 norandmaps"
 # An emulated processor is so slow that it misses heartbeats if it must also wait for other programs of the host.
+# The emulator must lead its session, or User-mode Linux begins another one, which has the default priority.
 PREFER = 'echo -15 >/proc/self/autogroup; cd "$0"; exec nice -n -15 "$@"'
 # Only apt's timers stay masked, because they use the internet.
 INSTALL = """cd "$0"; mount -o loop disk root
@@ -62,7 +63,7 @@ class VirtualMachine(DebianMachine):
                                         "link set guest master cable up", "link set %s master cable" % self.net, "link set cable up"])
         self.lab.batch(self.netns, ["addr flush dev " + self.net])
         Machine.power_on(self)
-        self.console = Machine.start(self, "console", "sh", "-c", PREFER, self.directory, *self.emulator())
+        self.console = Machine.start(self, "console", "setsid", "sh", "-c", PREFER, self.directory, *self.emulator())
 
     def emulator(self):
         return [QEMU, "-nodefaults", "-display", "none", "-serial", "stdio", "-kernel", "vmlinuz", "-initrd", "initrd.img",
