@@ -73,7 +73,7 @@ class Shutdown(Action):
             node.begin_shutdown(self.variant)
         while not all(node.has_halted() for node in nodes) and now() < end:
             sleep(0.1)
-        with self.site.power:
+        with self.site.power():
             for node in nodes:
                 self.site.note("%s: %s" % ("halted" if node.has_halted() else "the shutdown hangs", node.name))
                 self.site.lab.power_cut(node.machine)

@@ -1,4 +1,5 @@
 """Builds the machines and the configuration of a scenario."""
+import contextlib
 import os
 import pathlib
 import re
@@ -6,7 +7,7 @@ import threading
 import time
 
 from clouds import PROVIDERS
-from lab import now
+from lab import now, sleep
 from lab.clock import from_wall
 from lab.etcd import Etcd
 from lab.haven import NAMES, haven_program
@@ -57,7 +58,7 @@ class Site:
         self.product = product
         self.lab, self.s, self.names = lab, s, NAMES[:s["nodes"]]
         self.networks = lab.networks[:s["links"]]
-        self.began, self.timeline, self.power = now(), [], threading.RLock()
+        self.began, self.timeline, self.power_lock = now(), [], threading.RLock()
         self.active = {}  # the faults and commands that have not ended, by the ID of their step
         self.unfinished = []  # the commands that the operator has not been able to undo yet
         self.undone_at, self.stopped = 0, set()
@@ -181,9 +182,19 @@ class Site:
         machine = self.cloud.client if self.cloud else self.lab.add_client()
         self.clients = {workload: Client(machine, workload, self.s["family"]) for workload in self.workloads}
 
+    @contextlib.contextmanager
+    def power(self):
+        """Keeps the power switch's thread out. That thread needs the simulated clock, which a blocking wait would stop."""
+        while not self.power_lock.acquire(blocking=False):
+            sleep(0.001)
+        try:
+            yield
+        finally:
+            self.power_lock.release()
+
     def power_cut(self, *names):
         """Also called by the power switch."""
-        with self.power:
+        with self.power():
             machines = [self.c.machine(name) for name in names if self.c.machine(name).powered]
             if machines:
                 self.lab.power_cut(*machines)
@@ -196,7 +207,7 @@ class Site:
         return not os.path.exists(self.arbiter.path(name + ".off")) or now() < self.arbiter.at[name] + 3
 
     def power_on(self, name):
-        with self.power:
+        with self.power():
             is_kept_off = self.affected("power", name) or self.affected("shutdown", name)
             if self.c.machine(name).powered or is_kept_off or self.is_being_fenced(name):
                 return
