@@ -19,7 +19,8 @@ UNUSED = {4: "0.0.0.0", 6: "::"}
 
 class Client:
     """`acks` has (time, number) of each acknowledged write, and `failures` (begin, end, text) of each failed request.
-    `error` is the last text. `closed_at` has the times at which a visitor got a maintenance page."""
+    `error` is the last text. `closed_at` has the times at which a visitor got a maintenance page, or the serving program was killed.
+    On the simulated clock, a program can restart between two requests."""
 
     def __init__(self, machine, workload, family):
         self.machine, self.workload, self.kind = machine, workload, {4: "arp", 6: "nd"}[family]

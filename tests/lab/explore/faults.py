@@ -245,6 +245,8 @@ class Crash(Action):
 
     def begin(self):
         victims = {node: self.workload.pids(node.machine) for node in self.awake()}
+        client = self.site.clients[self.workload]
+        client.closed_at += [now() for node, pids in victims.items() if pids and node.name == client.owner()]
         with self.replication_held_in_turn() if self.workload.is_replicated else contextlib.nullcontext():
             for node, pids in victims.items():
                 node.machine.kill(pids, signal.SIGTERM if self.variant == "terminated" else signal.SIGKILL)

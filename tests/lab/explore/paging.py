@@ -60,7 +60,7 @@ class Paging:
             if not client or not client.acks:
                 continue
             since = max(at - ANNOUNCEMENT_TIME, client.acks[0][0])
-            failures = [(begin, end) for begin, end, _ in client.failures] + [(each, each) for each in client.closed_at + client.waiter.ended_at]
+            failures = [(begin, end) for begin, end, _ in client.failures] + [(each, each) for each in client.closed_at]
             if not any(begin < at + 1 and end > since for begin, end in failures):
                 return "an outage of %s was announced at %.0f s, but no request had failed" % (request["subject"], at - self.site.began)
         return None

@@ -16,12 +16,11 @@ def count_acknowledged(connection):
 
 
 class Waiter:
-    """`current` is (time of its opening, socket) of the connection that waits, or None. A new one follows when the server ends it.
-    `ended_at` has those times."""
+    """`current` is (time of its opening, socket) of the connection that waits, or None. A new one follows when the server ends it."""
 
     def __init__(self, machine, workload):
-        self.machine, self.workload, self.current, self.ended_at = machine, workload, None, []
-        self.ends, self.given_up = Event(), None
+        self.machine, self.workload, self.current = machine, workload, None
+        self.ends = Event()
         threading.Thread(target=self.run, daemon=True).start()
         machine.lab.stopping.append(self.stop)
 
@@ -33,7 +32,6 @@ class Waiter:
                     self.current = now(), connection
                     while not self.ends.is_set() and connection.recv(4096):
                         pass
-                    self.ended_at += [now()] * (self.current is not self.given_up)
             except OSError:
                 pass
             self.current = None
@@ -43,7 +41,7 @@ class Waiter:
         self.reconnect()
 
     def reconnect(self):
-        current = self.given_up = self.current
+        current = self.current
         try:
             if current:
                 current[1].shutdown(socket.SHUT_RDWR)
