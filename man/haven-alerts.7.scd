@@ -95,7 +95,8 @@ Notifications are sent in the following order, except that those about one objec
 . An outage, its acknowledgment and its end. The rate limit *most* does not delay these.
 . Lost redundancy. Beyond the limit, one such message is sent each minute.
 . Other failures, and reminders. Beyond the limit, they wait.
-. The informational types *up*, *moved*, *acknowledged* and *resolved*, which can use only three quarters of the limit.
+. The informational types *up*, *moved*, *acknowledged* and *resolved*, which can use only three quarters of the limit. With a template
+  that resolves its keys (see *TEMPLATES*), these are neither limited nor counted.
 
 # DELIVERY, RETRIES AND FAILOVER
 

@@ -345,7 +345,7 @@ static void write_delivery_history(struct alert_queue *queue, const char *alert,
 }
 
 /* A quarter of the limit is reserved for failures. Otherwise the many notifications that a large cluster produces at
- * startup could delay a warning shortly afterwards. */
+ * startup could delay a warning shortly afterwards. A pager escalates until it gets the end, so that is not limited. */
 span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct config_alert *a,
                                   enum alert_urgency urgency)
 {
@@ -356,17 +356,20 @@ span alert_queue_rate_limit_delay(const struct alert_queue *queue, const struct 
 
         if (urgency == URGENCY_REDUNDANCY)
                 return span_min(wait, delivery_history_wait_time(&s, 1, REDUNDANCY_INTERVAL, now));
-        return urgency == URGENCY_OUTAGE ? SPAN_ZERO : wait;
+        return urgency == URGENCY_OUTAGE || (urgency == URGENCY_INFORMATION && config_alert_is_pager(a))
+                       ? SPAN_ZERO
+                       : wait;
 }
 
-static void record_delivery(struct alert_destination *dest)
+static void record_delivery(struct alert_destination *dest, bool is_informational)
 {
         const struct config_alert *a = alert_queue_find_alert(dest->queue, dest->name);
         struct delivery_history s = read_delivery_history(dest->queue, dest->name);
 
         if (a == NULL)
                 return;
-        delivery_history_add(&s, instant_wall_clock_us(), a->most_window);
+        if (!is_informational || !config_alert_is_pager(a))
+                delivery_history_add(&s, instant_wall_clock_us(), a->most_window);
         s.paused_until_us = 0;
         write_delivery_history(dest->queue, dest->name, &s);
 }
@@ -569,6 +572,9 @@ static void handle_rejection(struct alert_destination *dest, const struct config
 static void handle_success(struct alert_destination *dest, const char *why, const char *left)
 {
         struct alert_queue *queue = dest->queue;
+        const struct alert_record *first = alert_state_get(queue->alert_state, dest->batch[0]);
+        struct notification n;
+        bool is_informational = first && read_notification(first, &n) && notification_is_informational(&n);
 
         if (dest->omit_text)
                 queue->hooks.on_delivery_event(
@@ -586,7 +592,7 @@ static void handle_success(struct alert_destination *dest, const char *why, cons
         dest->last_error[0] = '\0';
         dest->retry_delay = SPAN_ZERO;
         dest->dropped = 0;
-        record_delivery(dest);
+        record_delivery(dest, is_informational);
         if (queue->role == ALERT_QUEUE_STANDBY)
                 give_turn(dest, queue->self);
         queue->hooks.on_change(queue->hooks.user);

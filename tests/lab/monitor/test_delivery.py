@@ -92,6 +92,16 @@ def test_outage_is_delivered_when_the_receiver_works_again(lab, cluster, status)
     assert pager.accepted()[2]["severity"] == "critical"
 
 
+def test_rate_limit_keeps_no_key_open(lab, cluster):
+    pager = Pager(lab, 'most = "1 in 1h"')
+    c = cluster(extra=pager.section)
+    c.start()
+    c.power_cut("beta")
+    pager.wait_open("error down beta", 15)
+    c.power_on("beta")
+    wait_for(lambda: not pager.open(), 30, pager.open)
+
+
 def test_new_outage_ends_the_retry_delay(lab, cluster):
     pager = Pager(lab)
     pager.reply("503")
