@@ -211,7 +211,8 @@ class SimulatedLab(Lab):
                 if all(("LOWER_UP" in link["flags"]) == (link["operstate"] == "UP") for link in links):
                     break
                 assert time.monotonic() < end, "the kernel has not applied the carrier of %s" % links
-                time.sleep(0.01)
+                if threading.current_thread() is self.clock.driving_thread:  # If another thread slept, the clock would run on.
+                    time.sleep(0.01)
         clock.settle()
 
     def cut(self, machine, net=None):
