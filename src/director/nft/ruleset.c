@@ -196,7 +196,9 @@ static void emit_connection_flushes(const struct lb_table *wanted, const struct 
         char name[NFT_OBJECT_NAME_SIZE];
         bool has_lost_loopback = false;
 
-        for (const struct real_server *r = actual->server; r < actual->server + actual->count; r++) {
+        for (size_t i = 0; i < actual->count; i++) {
+                const struct real_server *r = &actual->server[i];
+
                 if (s && lb_service_find_server(s, &r->ip, r->port))
                         continue;
                 fprintf(to, "forget %s\n", server_name(actual, r, name));
