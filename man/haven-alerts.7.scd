@@ -107,8 +107,8 @@ doubles the delay up to 15 minutes. A new outage ends that delay. *haven status*
 If a webhook replies with Retry-After, all nodes wait for that time, even with an outage. The wait ends after an hour, or at a reload.
 
 A new leader waits at least one second, so that the previous leader can report what it has delivered. Serial and disk links do not carry
-notifications. A node that has had no network link to a leader for ten seconds reports what it sees itself. The leader reports the end
-of those incidents when the link works again.
+notifications. A node that has had no network link to a leader for ten seconds reports what it sees itself. Once the link works again,
+the leader reports the end of those incidents as usual.
 
 A receiver rejects the content of a message with a 5xx reply after the body of a mail, or with an HTTP status such as 400 or 413. haven then
 splits the message to find the offending notification, and sends a reference to *haven events* in its place. If that is rejected too, haven

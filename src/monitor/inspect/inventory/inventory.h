@@ -78,7 +78,7 @@ bool inventory_can_find_writes(const struct program *p);
 bool inventory_attribute_file(const struct program *programs, size_t count, int at, const char *path);
 /* Returns whether the writer of a file that has changed at this time can be determined. */
 bool inventory_is_recent(int64_t time_us);
-/* Returns whether the files in this directory are no program's state, whoever writes them. */
+/* Returns whether the directory holds the machine's own files, which never count as a program's state. */
 bool inventory_belongs_to_machine(const char *path);
 
 /* directories.c. Fills in `directories`. `writable` is the result of inventory_search(). */
