@@ -31,6 +31,8 @@ struct transport_peer {
         struct key_choice key;
         struct size_test size_test;
         instant large_allowed_at[LINKS_MAX]; /* see may_extend_heartbeat() */
+        /* The number of the last large heartbeat, until the peer has echoed it or a later one; then 0. */
+        uint32_t unanswered_large_seq;
 };
 
 struct transport {
@@ -195,6 +197,8 @@ static void on_packet(void *user, int node, int link, const struct ip *from, con
                 bool of_now = incarnation_compare(t->in.echo.incarnation, t->own) == 0;
                 key_choice_on_message(&s->key, &t->cipher, cipher_packet_key_id(bytes),
                                       of_now ? t->in.echo.seq : 0);
+                if (of_now && t->in.echo.seq >= s->unanswered_large_seq)
+                        s->unanswered_large_seq = 0;
                 t->hooks.on_message(t->hooks.user, &t->in, link, received);
                 return;
         }
@@ -355,14 +359,16 @@ static bool is_link_shared(const struct transport *t, int node, int link)
 }
 
 /* Builds the packet with piggybacked data in t->extended, and returns its length. Returns 0 if there is no
- * such data, or if it does not fit. */
+ * such data, or if it does not fit. The data also waits while a large heartbeat is unanswered, so that a link
+ * that begins to drop large packets never loses two heartbeats in a row. */
 static size_t build_piggyback_packet(struct transport *t, int node, const struct packet_cipher *seal,
                                      uint8_t *body, size_t n)
 {
         uint8_t post[PIGGYBACK_SIZE_MAX];
-        size_t post_n =
-                t->hooks.get_piggyback ? t->hooks.get_piggyback(t->hooks.user, node, post, sizeof(post)) : 0;
 
+        if (!t->hooks.get_piggyback || t->peer[node].unanswered_large_seq)
+                return 0;
+        size_t post_n = t->hooks.get_piggyback(t->hooks.user, node, post, sizeof(post));
         if (post_n == 0)
                 return 0;
         size_t total_size = packet_append_piggyback(body, n, PACKET_BODY_MAX, post, post_n);
@@ -432,6 +438,8 @@ int transport_send(struct transport *t, int node, const struct message *message)
                                                  size_test_append_section(body, (size_t)length, &test),
                                                  t->extended, sizeof(t->extended))
                         : build_piggyback_packet(t, node, seal, body, (size_t)length);
+        if (total_size > SMALL_PACKET_MAX)
+                t->peer[node].unanswered_large_seq = message->seq;
         for (int link = 0; link < t->link_count; link++) {
                 if (!is_link_shared(t, node, link))
                         continue;

@@ -60,18 +60,22 @@ def test_a_link_that_drops_large_packets(lab, pair):
     wait_healthy(c)
 
 
-@pytest.mark.simulated
-def test_pending_alerts_do_not_cost_the_lease_on_links_that_drop_large_packets(lab, cluster):
+@pytest.mark.parametrize("nodes", [2, 3])
+@pytest.mark.parametrize("seed", [pytest.param(seed, marks=pytest.mark.simulated(seed=seed)) for seed in (1, 2, 3)])
+def test_pending_alerts_do_not_cost_the_lease_on_links_that_drop_large_packets(lab, cluster, seed, nodes):
     """The notifications travel in heartbeats, and are sent again until they arrive."""
     refusing = "".join('alert exec { name = a%d  command = "/usr/bin/false %d" }\n' % (i, i) for i in range(4))
-    c = cluster(arbiter="none", extra=refusing)
+    c = cluster(nodes=nodes, arbiter="none", extra=refusing)
     c.start()
+    c.wait_group("web", "alpha")
+    sleep(seed)
+    start = now()
     lab.lossy(100, larger_than=1300)
+    c.haven("alert", "test", check=False)
     sleep(90)
     assert c["alpha"].status()["alerts"]["waiting"] >= 4
-    before = [node.log().count("node-down") for node in c.running()]
-    sleep(60)
-    assert [node.log().count("node-down") for node in c.running()] == before
+    assert [node.log().count("node-down") for node in c.running()] == [0] * nodes
+    assert c.watcher.none_held(c.address, start, now()) == 0
 
 
 def test_many_groups_on_a_path_without_fragments(lab, cluster):
