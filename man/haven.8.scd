@@ -183,7 +183,8 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	The test client connects to the group's first virtual IP, on _PORT_ or on the port of the first *tcp* or *tls* check, or else of
 	another check of that address. Without a port, a refused connection counts as a response; if a firewall drops it, no outage is measured.
 
-	A drill is refused in maintenance mode, if no other node is eligible, or if the group has moved within the last 10 s.
+	If the other node cannot run the group, the drill moves it back at once, and clears the recorded failures. A drill is refused in
+	maintenance mode, if no other node is eligible and free of recorded failures, or if the group has moved within the last 10 s.
 
 *stop* _GROUP_ [*-w*|*--wait*] [*--timeout* _DURATION_]
 	Stops the group and keeps it stopped, even across reboots, until you run *haven start*.

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from lab import now, wait_for
+from lab import now, sleep, wait_for
 from lab.files import script
 from lab.haven import NO_DEATH, group_text, haven_program, havend_program, process_text
 from lab.tools import run, tool
@@ -361,6 +361,38 @@ def test_a_failed_drill_ends_when_the_checks_pass_again(cluster):
     web = group(c["alpha"].status())
     assert done.returncode == 1 and (web["node"], web["verification"]) == ("alpha", "passed"), done.stderr
     assert done.stderr.endswith(" s\n"), "the outage includes the seconds on beta"
+
+
+@pytest.mark.simulated
+@pytest.mark.parametrize("failback", ["auto", "manual"])
+@pytest.mark.parametrize("limit", [3, 60])
+def test_a_failed_drill_is_undone_at_once_and_can_be_repeated(cluster, failback, limit):
+    check = "check command { command = \"/bin/sh -c 'test $(uname -n) = alpha'\" }"
+    echo = "process echo { command = \"%s - 7777\"  start-timeout = %ds }" % (tool("echo"), limit)
+    c = cluster(arbiter="none", service="process",
+                groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", failback=failback, first=echo + "\n" + check)])
+    c.start()
+    for _ in range(2):
+        sleep(20)
+        start = now()
+        assert "the group is running again" in drill(c, "alpha", "--port", "7777").stderr
+        web = group(c["alpha"].status())
+        assert now() - start < limit + 5 and (web["node"], web["verification"], web["failed_on"]) == ("alpha", "passed", "")
+
+
+@pytest.mark.simulated
+def test_a_drill_names_the_command_that_clears_a_recorded_failure(lab, cluster):
+    broken = os.path.join(lab.directory, "broken")
+    echo = "process echo { command = \"/bin/sh -c 'test -e %s-$(uname -n) || exec %s - 7777'\" }" % (broken, tool("echo"))
+    c = cluster(arbiter="none", service="process", groups=[group_text("web", ["alpha", "beta"], "10.77.0.111", first=echo)])
+    c.start()
+    run("touch", broken + "-beta")
+    assert c.haven("move", "web", "beta", check=False).returncode == 1
+    os.remove(broken + "-beta")
+    sleep(20)
+    assert "run 'haven clear web'" in drill(c, "alpha", "--port", "7777").stderr
+    c.haven("clear", "web")
+    assert drill(c, "alpha", "--port", "7777").returncode == 0
 
 
 def test_a_reload_changes_only_what_differs(pair):

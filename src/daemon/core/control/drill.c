@@ -96,11 +96,10 @@ bool core_drill_is_running(const struct core *core, uint32_t group)
         return core->drill && core->drill->group == group;
 }
 
-static bool has_failover_target(const struct core *core, const struct config_group *g,
-                                const struct assignment *a)
+static bool has_failover_target(const struct core *core, const struct config_group *g, uint64_t excluded)
 {
         for (size_t i = 0; i < g->node_count; i++)
-                if (g->node[i] != core->self && !(a->failed & 1ULL << g->node[i]) &&
+                if (g->node[i] != core->self && !(excluded & 1ULL << g->node[i]) &&
                     core_node_state(core, g->node[i], instant_now()) == NODE_ONLINE)
                         return true;
         return false;
@@ -144,9 +143,14 @@ static bool find_drill_obstacle(const struct core *core, int group, bool force, 
                         text, size,
                         "%s started on this node less than 10 s ago; wait until it has run for 10 s before you test its failover",
                         name);
-        else if (!has_failover_target(core, g, a))
+        else if (!has_failover_target(core, g, 0))
                 snprintf(text, size, "no other node can take over %s now; see 'haven explain %s'", name,
                          name);
+        else if (!has_failover_target(core, g, a->failed))
+                snprintf(
+                        text, size,
+                        "%s has failed on every other node that is online; fix the cause, and run 'haven clear %s' before the drill",
+                        name, name);
         else
                 return !force &&
                        core_describe_refusal(

@@ -316,24 +316,37 @@ static enum cli_status wait_for_service(struct drill_context *d, const char *nod
         return state == GOAL_REACHED ? CLI_OK : CLI_FAILED;
 }
 
+static enum cli_status clear_failures(const struct drill_context *d)
+{
+        return cli_command(d->args->socket, json_pack("{s:s, s:s}", "command", "clear", "group", d->group));
+}
+
+static enum cli_status move_back(const struct drill_context *d)
+{
+        return cli_command(d->args->socket, json_pack("{s:s, s:s, s:s}", "command", "move", "group", d->group,
+                                                      "node", d->from));
+}
+
 /* Restores the service after a failover test in which the other node could not run the group. Ends the
- * simulated failure, so that this node may run the group again, and clears the group's recorded failures. */
+ * simulated failure, and moves the group back, because the other node keeps a group whose checks have failed
+ * while no better node was eligible. That node can record a failure until it has stopped the group. */
 static enum cli_status recover_from_failed_drill(struct drill_context *d)
 {
         char text[200], outage[DURATION_TEXT_SIZE];
 
         enum cli_status status = send_drill_request(d, "end", SPAN_ZERO, text, sizeof(text));
         if (status == CLI_OK)
-                status = cli_command(d->args->socket,
-                                     json_pack("{s:s, s:s}", "command", "clear", "group", d->group));
+                status = clear_failures(d);
         if (status != CLI_OK)
                 return status;
+        (void)move_back(d); /* After a refusal, the cluster's own recovery remains. */
         d->before.watch.is_returning = true;
         if (wait_for_service(d, NULL, true, MOVE_TIMEOUT) != CLI_OK)
                 return cli_fail(
                         "failover test failed: %s could not take over %s, and the group is not running; see "
                         "'haven explain %s'",
                         d->to, d->group, d->group);
+        (void)clear_failures(d);
         /* A broken service can accept connections, so the outage lasts until the checks pass again. */
         span unserved =
                 span_max(drill_client_longest_outage(d->client), span_between(d->began_at, d->verified_at));
@@ -371,8 +384,7 @@ static enum cli_status fail_back(struct drill_context *d)
         drill_client_reset_outage(d->client);
         status = wait_for_service(d, d->from, false, AUTO_FAILBACK_WAIT);
         if (status == CLI_FAILED)
-                status = cli_command(d->args->socket, json_pack("{s:s, s:s, s:s}", "command", "move", "group",
-                                                                d->group, "node", d->from));
+                status = move_back(d);
         if (status != CLI_OK)
                 return status;
         status = wait_for_service(d, d->from, true, MOVE_TIMEOUT);
