@@ -178,9 +178,9 @@ def test_node_is_fenced_at_most_three_times_in_ten_minutes(lab, cluster, switch)
     start(c)
     times = []
     for _ in range(3):
+        times.append(now())
         lab.silence(c.machine("beta"))
         wait_for(lambda: not c.machine("beta").powered, 10, "beta is fenced")
-        times.append(switch.at["beta"])
         sleep(5)
         switch.release("beta")
         lab.heal()
@@ -188,7 +188,7 @@ def test_node_is_fenced_at_most_three_times_in_ten_minutes(lab, cluster, switch)
         c.wait_well()
         sleep(10)
     wait_problem(c, "fence-limit-reached")
-    check_changes(lambda: not is_listed(c, "fence-limit-reached"), times[0] - 1, 600, 1 + 2 * PASS)
+    check_changes(lambda: not is_listed(c, "fence-limit-reached"), times[0] + 0.4, 600, 0.2 + 2 * PASS)  # after the failure timeout
 
 
 def test_repeated_pauses_are_a_problem_for_24_hours(cluster):
