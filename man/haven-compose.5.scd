@@ -58,8 +58,9 @@ publishes.
 If a check of the group fails, haven first runs the containers' health checks, and restarts only the containers that fail or take more than
 10 s. If there are none, it restarts the project.
 
-If a container has kept exiting for 30 s, or stays unhealthy after its restart, haven restarts the project once, and then moves the group
-once. If the container still fails, the others keep running, and health reports *compose-service-failing*.
+If a container has kept exiting for 30 s, stays unhealthy after its restart, or hangs three times without working for two minutes in
+between, haven restarts the project once, and then moves the group once. If the container still fails, the others keep running, and health
+reports *compose-service-failing*. These remedies become available again when the project has worked for two minutes.
 
 After a restart of the engine, haven at once starts the containers that their restart policies would have started.
 

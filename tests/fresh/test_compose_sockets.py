@@ -68,3 +68,40 @@ def test_sockets_of_containers_are_examined(debian):
 
     cause = wait_for(lambda: ask("192.168.0.111", 2003, "tcp", "service-unresponsive").strip("[]"), 50, "the idle server is reported", 2)
     assert re.search("TCP port 80, but the container shop.stuck.1 has taken no request", cause)
+
+
+PAIR = """cluster shop { }
+node web1 { address = {192.168.0.1} }
+node web2 { address = {192.168.0.2} }
+arbiter none { }
+group shop {
+    nodes    = {web1, web2}
+    failback = manual
+    compose shop { file = /srv/shop/compose.yaml }
+    address 192.168.0.111/24 { }
+}
+"""
+
+
+def test_container_that_keeps_hanging_causes_a_move(debian):
+    web1, web2 = nodes = [debian.add("web%d" % number, number, project.PACKAGES) for number in (1, 2)]
+    client = debian.lab.add_client(networks=debian.lab.networks)
+    project.install(web1, "".join(PROJECT.splitlines(keepends=True)[:2]).replace("redis-server", "redis-server --save ''"))
+    project.prepare(web2)
+    web2.sh("umask 077; base64 -d >/etc/haven/key", input=web1.sh("haven keygen >/dev/null; base64 /etc/haven/key").stdout)
+    for machine in nodes:
+        machine.write("/etc/haven/haven.conf", PAIR)
+        machine.sh("haven init; systemctl start havend")
+
+    def events():
+        return web1.sh("haven events -n 1000; haven health", check=False).stdout
+
+    def hang_until_moved():
+        web1.sh("pkill -STOP -x redis-server", check=False)
+        client.run("timeout", "2", "bash", "-c", "echo PING >/dev/tcp/192.168.0.111/6379", check=False)
+        return "192.168.0.111" in web2.sh("ip address").stdout
+
+    wait_for(lambda: web1.sh("haven copy --yes; haven health", check=False).returncode == 0, 200, events, 5)
+    # The container works for a while after each restart, as a server with a leak does.
+    wait_for(hang_until_moved, 600, events, 15)
+    assert events().count("service cache is hung") == 6 and "service cache keeps hanging" in events()

@@ -22,9 +22,9 @@
 #define STOP_MARGIN       span_s(5)
 #define RESTART_DELAY_MIN span_ms(300) /* The event of an administrator's stop can follow the exit. */
 #define RESTART_DELAY_MAX span_s(10)
-#define RECOVERED_TIME    span_s(10) /* Docker forgets a container's failures after this time too. */
-#define HANG_VALIDITY     span_s(3)  /* haven-core repeats its finding every 2 s. */
-#define STABLE_TIME       span_s(30)
+#define RECOVERED_TIME    span_s(10)  /* Docker forgets a container's failures after this time too. */
+#define HANG_VALIDITY     span_s(3)   /* haven-core repeats its finding every 2 s. */
+#define STABLE_TIME       span_s(120) /* It can take a minute to find that a container hangs again. */
 /* Many programs exit until their database answers, so a few quick failures are normal. */
 #define FAILURES_MAX 3
 #define FAILING_TIME span_s(30)
@@ -357,6 +357,25 @@ static void restart_hung_container(struct survey *s, const json_t *container, js
         json_object_set_new(notes, "hang_ended", json_integer(instant_now().us));
 }
 
+/* A hang takes much longer to notice than an exit, so it is also remembered for longer. */
+static void judge_working(struct survey *s, const char *service, json_t *notes)
+{
+        bool has_hung = json_object_get(notes, "hang_ended");
+        span up = json_object_get(notes, "failures") ? measure_since(notes, "up", s->now) : STABLE_TIME;
+
+        json_object_set_new(notes, "was_healthy", json_true());
+        if (up.us < RECOVERED_TIME.us) {
+                if (rate_failures(notes, s->now) == COMPOSE_FAILING)
+                        raise_phase(s->w, COMPOSE_FAILING, "service %s keeps %s", service,
+                                    has_hung ? "hanging" : "exiting");
+        } else if (!has_hung || up.us >= STABLE_TIME.us) {
+                json_object_del(notes, "failures");
+                json_object_del(notes, "first_failure");
+                json_object_del(notes, "hang_ended");
+                json_object_del(s->w->memory, service);
+        }
+}
+
 static void judge_running(struct survey *s, const json_t *container, json_t *notes)
 {
         const char *health = json_get_string(json_object_get(container_state(container), "Health"), "Status"),
@@ -377,16 +396,8 @@ static void judge_running(struct survey *s, const json_t *container, json_t *not
         } else if (strcmp(health, "starting") == 0) {
                 raise_phase(s->w, rate_failures(notes, s->now), "waiting for service %s to become healthy",
                             service);
-        } else if (json_object_get(notes, "failures") &&
-                   measure_since(notes, "up", s->now).us < RECOVERED_TIME.us) {
-                json_object_set_new(notes, "was_healthy", json_true());
-                if (rate_failures(notes, s->now) == COMPOSE_FAILING)
-                        raise_phase(s->w, COMPOSE_FAILING, "service %s keeps exiting", service);
         } else {
-                json_object_set_new(notes, "was_healthy", json_true());
-                json_object_del(notes, "failures");
-                json_object_del(notes, "first_failure");
-                json_object_del(s->w->memory, service);
+                judge_working(s, service, notes);
         }
 }
 
