@@ -12,6 +12,7 @@ from lab.clock import from_wall, run_process
 from lab.files import program
 from lab.haven import group_text
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
+from lab.pauses import pause
 from lab.watched import leader, lines
 
 pytestmark = pytest.mark.simulated
@@ -62,6 +63,25 @@ def set_outage(c, broken):
 def dead_hosts(count):
     return "watch farm { hosts = {%s}  service ssh { check tcp { port = 22  interval = 5s } } }\n" % ", ".join(
         "127.0.1.%d" % (i + 1) for i in range(count))
+
+
+@pytest.mark.parametrize("paused", ["beta", "gamma"])
+def test_paused_node_does_not_announce_an_incident_again(lab, cluster, paused):
+    pager = Pager(lab)
+    c = start(lab, cluster, pager.section, nodes=3, arbiter="none")
+    set_outage(c, True)
+    wait_for(lambda: "group-broken" in c["alpha"].log(), 30, "the failure is noticed")
+    sleep(0.5)
+
+    def outage_passes():
+        pager.wait_open("critical down web", 45)
+        c["alpha"].machine.run("rm", "/run/broken")
+        sleep(400)
+
+    pause(lab, [c.machine(paused)], outage_passes)
+    resumed = now()
+    sleep(60)
+    assert [r for r in pager.requests() if from_wall(r["at"]) >= resumed and r["action"] == "trigger" and r["subject"] == "web"] == []
 
 
 def test_outage_overtakes_warnings_and_the_rate_limit(lab, cluster):

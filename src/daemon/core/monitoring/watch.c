@@ -412,6 +412,11 @@ void core_watch_update(struct core *core)
                 return;
         uint8_t leader = cluster_leader(core->cluster);
         bool leads = leader == core->self && cluster_has_lease(core->cluster, now);
+        /* After a pause, the other nodes have probably announced what this node still has pending. */
+        span gap = span_between(instant_max(mon->updated_at, mon->leader_seen), now);
+        if (gap.us > span_ms(2 * TICK_MS).us)
+                mon->leader_seen = instant_add(mon->leader_seen, gap);
+        mon->updated_at = now;
         if (leader != NODE_NONE && shares_alert_state(core, leader, now))
                 mon->leader_seen = now;
         if (leader != mon->leader)

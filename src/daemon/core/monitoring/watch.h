@@ -48,7 +48,8 @@ struct monitoring {
         struct watch_check_id *id; /* sorted by ID */
         uint64_t *key;             /* for each watched service, the key of its record in `alert_state` */
         instant leader_since;      /* INSTANT_NEVER unless this node is the leader and has a lease */
-        instant leader_seen;
+        instant leader_seen;       /* moved forward by the length of this node's own pauses */
+        instant updated_at;
         uint8_t leader;
         instant announcer_due;    /* when `leader` must have shown that it announces incidents */
         instant silences_updated; /* when this node last rewrote the remaining time of alert silences */
