@@ -3,6 +3,7 @@ import json
 import os
 import re
 import signal
+import time
 
 import pytest
 
@@ -12,6 +13,7 @@ from lab import wait_for
 from lab.health import problems, wait_cleared, wait_problem
 
 ALL_ALIVE = {"downloads alive": 100, "sessions alive": 100}
+TRACKING_DELAY = 0.25  # A younger connection can be missed in a power cut; see haven-groups(5).
 VSFTPD = "listen=YES\nanonymous_enable=YES\nanon_root=/run/ftp\nsecure_chroot_dir=/run/empty\nseccomp_sandbox=NO\n"
 # One session for each source address. At each SIGUSR1, all of them fetch a file from the address that the server announces.
 FTP_CLIENT = """
@@ -154,6 +156,7 @@ def test_health_reports_faults_of_the_path_and_lost_connections_are_reset(keep):
 
         block_synchronization(site, site.guests[0])
         site.call("open", 20, 20)
+        time.sleep(TRACKING_DELAY)
         c.power_cut("web2")
         c.wait_group("front", "web1")
         assert site.call("verify", 10) == {"downloads reset": 20, "sessions reset": 20}

@@ -40,6 +40,19 @@ static int classify_servers(const struct director *d, const struct virtual_servi
         return error;
 }
 
+/* A server without a first check result has weight 0 only on this node, so its clients have not left it. */
+static void weight_unchecked_servers(const struct director *d, size_t service, struct virtual_service *s)
+{
+        const struct plan_service *p = &d->plan->service[service];
+
+        for (size_t j = 0; j < p->server_count; j++) {
+                struct real_server *r =
+                        lb_service_find_server(s, &p->server[j].real.ip, p->server[j].real.port);
+                if (r && farm_server_state(d->farm, service, j) == SERVER_UNKNOWN)
+                        r->weight = 1;
+        }
+}
+
 /* Updates `idle`, and begins to forget the clients of the servers that have left it. Before a switchover, those that are
  * still in it count too. */
 static void review_servers(struct director *d)
@@ -53,6 +66,8 @@ static void review_servers(struct director *d)
                 if (!d->plan->service[i].service.persistence_s ||
                     farm_build_service(d->farm, i, instant_now(), &s) < 0)
                         continue;
+                if (!v->is_switchover_due)
+                        weight_unchecked_servers(d, i, &s);
                 error = classify_servers(d, &s, v->is_switchover_due ? &v->forgotten : &idle, &v->forgotten);
                 lb_service_free_servers(&s);
         }
