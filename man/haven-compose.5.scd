@@ -60,7 +60,8 @@ If a check of the group fails, haven first runs the containers' health checks, a
 
 If a container has kept exiting for 30 s, stays unhealthy after its restart, or hangs three times without working for two minutes in
 between, haven restarts the project once, and then moves the group once. If the container still fails, the others keep running, and health
-reports *compose-service-failing*. These remedies become available again when the project has worked for two minutes.
+reports *compose-service-failing*. These remedies become available again when the project has worked for 30 s, and two minutes have passed
+since the last hang or move.
 
 After a restart of the engine, haven at once starts the containers that their restart policies would have started.
 

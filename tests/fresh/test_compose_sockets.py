@@ -87,6 +87,7 @@ def test_container_that_keeps_hanging_causes_a_move(debian):
     web1, web2 = nodes = [debian.add("web%d" % number, number, project.PACKAGES) for number in (1, 2)]
     client = debian.lab.add_client(networks=debian.lab.networks)
     project.install(web1, "".join(PROJECT.splitlines(keepends=True)[:2]).replace("redis-server", "redis-server --save ''"))
+    web1.sh(project.COMPOSE + " down")  # A project that fails when haven takes it over is not moved.
     project.prepare(web2)
     web2.sh("umask 077; base64 -d >/etc/haven/key", input=web1.sh("haven keygen >/dev/null; base64 /etc/haven/key").stdout)
     for machine in nodes:
@@ -103,5 +104,5 @@ def test_container_that_keeps_hanging_causes_a_move(debian):
 
     wait_for(lambda: web1.sh("haven copy --yes; haven health", check=False).returncode == 0, 200, events, 5)
     # The container works for a while after each restart, as a server with a leak does.
-    wait_for(hang_until_moved, 600, events, 15)
+    wait_for(hang_until_moved, 300, events, 15)
     assert events().count("service cache is hung") == 6 and "service cache keeps hanging" in events()

@@ -41,6 +41,7 @@ struct watcher {
         bool is_examining;
         enum compose_phase phase;
         instant ready_since;
+        instant unproven_until; /* Until then, a hang could still recur. It outlasts the run. */
         char text[COMPOSE_ERROR_SIZE], event[COMPOSE_ERROR_SIZE];
 };
 

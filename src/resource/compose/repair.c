@@ -24,7 +24,8 @@
 #define RESTART_DELAY_MAX span_s(10)
 #define RECOVERED_TIME    span_s(10)  /* Docker forgets a container's failures after this time too. */
 #define HANG_VALIDITY     span_s(3)   /* haven-core repeats its finding every 2 s. */
-#define STABLE_TIME       span_s(120) /* It can take a minute to find that a container hangs again. */
+#define HANG_MEMORY       span_s(120) /* It can take a minute to find that a container hangs again. */
+#define STABLE_TIME       span_s(30)
 /* Many programs exit until their database answers, so a few quick failures are normal. */
 #define FAILURES_MAX 3
 #define FAILING_TIME span_s(30)
@@ -288,6 +289,7 @@ static void begin_run(struct watcher *w)
                 resume_containers(w);
                 return;
         }
+        w->unproven_until = instant_add(instant_now(), HANG_MEMORY); /* A hang may have caused the move. */
         compose_build_up_command(w->project, false, w->expected, &command);
         begin_up(w, &command, NULL);
 }
@@ -355,20 +357,21 @@ static void restart_hung_container(struct survey *s, const json_t *container, js
                 s, container, "restart",
                 PATH_FORMAT("is hung: %s", json_get_string(json_object_get(s->w->command, "hung"), "why")));
         json_object_set_new(notes, "hang_ended", json_integer(instant_now().us));
+        s->w->unproven_until = instant_add(instant_now(), HANG_MEMORY);
 }
 
 /* A hang takes much longer to notice than an exit, so it is also remembered for longer. */
 static void judge_working(struct survey *s, const char *service, json_t *notes)
 {
         bool has_hung = json_object_get(notes, "hang_ended");
-        span up = json_object_get(notes, "failures") ? measure_since(notes, "up", s->now) : STABLE_TIME;
+        span up = json_object_get(notes, "failures") ? measure_since(notes, "up", s->now) : HANG_MEMORY;
 
         json_object_set_new(notes, "was_healthy", json_true());
         if (up.us < RECOVERED_TIME.us) {
                 if (rate_failures(notes, s->now) == COMPOSE_FAILING)
                         raise_phase(s->w, COMPOSE_FAILING, "service %s keeps %s", service,
                                     has_hung ? "hanging" : "exiting");
-        } else if (!has_hung || up.us >= STABLE_TIME.us) {
+        } else if (!has_hung || up.us >= HANG_MEMORY.us) {
                 json_object_del(notes, "failures");
                 json_object_del(notes, "first_failure");
                 json_object_del(notes, "hang_ended");
@@ -559,5 +562,6 @@ bool repair_step(struct watcher *w)
 bool repair_is_stable(const struct watcher *w)
 {
         return w->ready_since.us != INSTANT_NEVER.us &&
-               instant_reached(instant_now(), instant_add(w->ready_since, STABLE_TIME));
+               instant_reached(instant_now(),
+                               instant_max(instant_add(w->ready_since, STABLE_TIME), w->unproven_until));
 }
