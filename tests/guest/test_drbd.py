@@ -226,10 +226,13 @@ def test_a_replica_that_was_promoted_by_hand_does_not_take_over(pair, rows, paus
     there.run(WRITE_ALONE % "by-hand", timeout=120)
     there.run("pkill -CONT -x haven-data")
 
-    def decided():
-        return pair.status(other)["state"] == "started" or "--accept-loss" in pair.haven(other, "status", check=False).stdout
-    wait_for(decided, 120, pair.story, 0.5)
-    assert pair.status(other)["state"] != "started"
+    def has_taken_over():
+        """Until the failure timeout has passed, the group counts as started on the former owner."""
+        status = pair.status(other)
+        return (status["state"], status["node"]) == ("started", other)
+
+    wait_for(lambda: has_taken_over() or "--accept-loss" in pair.haven(other, "status", check=False).stdout, 120, pair.story, 0.5)
+    assert not has_taken_over(), pair.story()
     pair.guests[owner].boot()
     pair.start(owner, SLOW_PROMOTION)
     pair.wait_on(owner)
