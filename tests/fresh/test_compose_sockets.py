@@ -62,9 +62,9 @@ def test_sockets_of_containers_are_examined(debian):
         wait_for(lambda: ask("192.168.0.111", 2002) == "[]" and "cache" not in web.sh("haven status", check=False).stdout, 30, events, 1)
     assert events().count("service cache is hung: clients are waiting at TCP port 6379") == 2
 
-    wait_for(lambda: "port 2002 of fd77::111 are answered from fd77::1," in ask("fd77::111", 2002), 20, "the published port", 1)
-    web.sh(project.COMPOSE + " restart -t 0 published")  # A resource reports only one port.
     wait_for(lambda: "port 2001 of 192.168.0.111 are answered from 192.168.0.1," in ask("192.168.0.111", 2001), 20, "the host's port", 1)
+    # A resource reports only the port of its latest wrong reply.
+    wait_for(lambda: "port 2002 of fd77::111 are answered from fd77::1," in ask("fd77::111", 2002), 20, "the published port", 1)
 
     cause = wait_for(lambda: ask("192.168.0.111", 2003, "tcp", "service-unresponsive").strip("[]"), 50, "the idle server is reported", 2)
     assert re.search("TCP port 80, but the container shop.stuck.1 has taken no request", cause)
@@ -87,7 +87,6 @@ def test_container_that_keeps_hanging_causes_a_move(debian):
     web1, web2 = nodes = [debian.add("web%d" % number, number, project.PACKAGES) for number in (1, 2)]
     client = debian.lab.add_client(networks=debian.lab.networks)
     project.install(web1, "".join(PROJECT.splitlines(keepends=True)[:2]).replace("redis-server", "redis-server --save ''"))
-    web1.sh(project.COMPOSE + " down")  # A project that fails when haven takes it over is not moved.
     project.prepare(web2)
     web2.sh("umask 077; base64 -d >/etc/haven/key", input=web1.sh("haven keygen >/dev/null; base64 /etc/haven/key").stdout)
     for machine in nodes:
@@ -103,6 +102,8 @@ def test_container_that_keeps_hanging_causes_a_move(debian):
         return "192.168.0.111" in web2.sh("ip address").stdout
 
     wait_for(lambda: web1.sh("haven copy --yes; haven health", check=False).returncode == 0, 200, events, 5)
+    # A project that has never worked for 30 s is not moved.
+    wait_for(lambda: json.loads(web1.sh("haven status --json").stdout)["groups"][0]["age_us"] > 40e6, 60, events, 2)
     # The container works for a while after each restart, as a server with a leak does.
     wait_for(hang_until_moved, 300, events, 15)
     assert events().count("service cache is hung") == 6 and "service cache keeps hanging" in events()

@@ -76,6 +76,7 @@ static void apply_results(const struct socket_monitor *m, struct resource_group 
 {
         enum queue_verdict worst = QUEUE_DRAINS;
         const struct program_processes *stalled = NULL;
+        int newest_reply = 0;
 
         r->sockets.stall[0] = '\0';
         r->sockets.misaddressed_port = 0;
@@ -85,7 +86,8 @@ static void apply_results(const struct socket_monitor *m, struct resource_group 
                 if (program == HANG_NOBODY || m->run[program] != r->sockets.run)
                         continue;
                 r->sockets.has_listened |= l->is_server;
-                if (l->wrong_reply.rounds_left > 0) {
+                if (l->wrong_reply.rounds_left > newest_reply) {
+                        newest_reply = l->wrong_reply.rounds_left;
                         r->sockets.misaddressed_port = l->port;
                         r->sockets.asked = l->wrong_reply.asked;
                         r->sockets.replied_from = l->wrong_reply.source;
