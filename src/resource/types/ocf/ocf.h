@@ -23,7 +23,7 @@ bool ocf_is_promoted(const struct resource *r);
 /* Returns true if the last probe has found a server that crashed as a primary, and that the agent cannot start
  * before it has been demoted. */
 bool ocf_has_crashed_as_primary(const struct resource *r);
-/* Records whether the server fails to answer haven's own query. */
+/* Records whether the server fails to answer haven's own query, or is suspended or deadlocked. */
 void ocf_set_unresponsive(struct resource *r, bool unresponsive);
 /* Kills such a server before it is stopped, because the agent's stop action would wait for an answer too. */
 void ocf_kill_if_unresponsive(struct resource *r);

@@ -238,6 +238,8 @@ static void promotable_on_hung_part(struct resource *r, const struct program_pro
             !(is_certain ||
               promotable_has_elapsed(instance->sockets.since, ocf_action_timeout(instance, PROGRAM_START))))
                 return;
+        if (is_certain)
+                ocf_set_unresponsive(instance, true);
         ocf_abort_action(instance);
         resource_report_phrase(instance, RESOURCE_EV_FAILED, "is hung: %s", why);
 }
