@@ -117,8 +117,9 @@ def no_check(monkeypatch):
 
 
 def impatient_check(monkeypatch):
+    """With fewer failures, the restart could break a request that began before the judgment."""
     check = Process.check
-    monkeypatch.setattr(Process, "check", lambda workload, settings: check(workload, "timeout = 1s"))
+    monkeypatch.setattr(Process, "check", lambda workload, settings: check(workload, "timeout = 1s  fall = 5"))
 
 
 def restart_is_a_crash(monkeypatch):
