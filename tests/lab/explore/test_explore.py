@@ -112,8 +112,9 @@ def no_arbiter(monkeypatch):
     monkeypatch.setattr(Site, "arbiter_text", lambda site: "")
 
 
-def no_check(monkeypatch):
-    monkeypatch.setattr(Process, "check", lambda workload, settings: "")
+def switch_drops_requests(monkeypatch):
+    """The server and its check work, so haven cannot see this hang."""
+    monkeypatch.setattr("explore.faults.Hang.begin", lambda action: action.site.lab.nft("add rule bridge lab lossy tcp dport 7001 drop\n"))
 
 
 def impatient_check(monkeypatch):
@@ -188,7 +189,7 @@ BROKEN = [
     ("availability", no_restart, plain_scenario("process", ("crash", "owner", "killed", "judge")), "of the last event"),
     ("availability", no_resets, plain_scenario("process", POWER_CUT), "still waits"),
     ("recovery", no_restart, plain_scenario("process", ("crash", "owner", "killed", 0)), "not served after the last fault"),
-    ("truth", no_check, plain_scenario("process", ("hang", "owner", None, 120), check="default"), "but health is"),
+    ("truth", switch_drops_requests, plain_scenario("process", ("hang", "owner", None, 120), check="default"), "but health is"),
     ("truth", firewall_on_beta, plain_scenario("process", failback="auto"), "although health was OK"),
     ("planned", firewall_on_beta, plain_scenario("process", ("move", "other", None, 0), failback="auto"), "'move' exited with 0"),
     ("harm", impatient_check, plain_scenario("process", ("slow", "all", 2, "judge"), check="default"), "requests failed after 'slow'"),
@@ -200,7 +201,7 @@ BROKEN = [
                          ids=["%s-%s-%s" % (row[0], row[1].__name__, row[2]["workloads"][0]) for row in BROKEN])
 def test_a_broken_setup_is_reported(monkeypatch, name, sabotage, s, text):
     sabotage(monkeypatch)
-    if sabotage is not no_check:  # On a busy computer, the rule about 30 s of outage could report the fault first.
+    if sabotage is not switch_drops_requests:  # On a busy computer, the rule about 30 s of outage could report the fault first.
         monkeypatch.setattr("explore.trial.TRUTH_TIME", 600)
     result = run_or_skip(s)
     print(result["text"])
