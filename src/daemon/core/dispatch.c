@@ -202,6 +202,14 @@ static void leave_cluster(struct core *core)
                 stop_replicas_and_exit(core);
 }
 
+static bool gives_up_a_group(const struct cluster_output *output)
+{
+        for (uint8_t i = 0; i < output->action_count; i++)
+                if (output->action[i].type == ACTION_STOP || output->action[i].type == ACTION_FREEZE)
+                        return true;
+        return false;
+}
+
 static void apply_cluster_output(struct core *core)
 {
         const struct cluster_output *output = &core->output;
@@ -222,6 +230,9 @@ static void apply_cluster_output(struct core *core)
         core_replication_update(core);
         core_mirrors_update(core);
         core_withdrawal_update(core);
+        /* haven-tcp must not forget the connections that the stop closes, because their clients might not be told. */
+        if (gives_up_a_group(output))
+                core_connections_update(core);
         for (uint8_t i = 0; i < output->action_count; i++)
                 core_execute_action(core, &output->action[i]);
         send_heartbeats(core, output->send_to);
