@@ -226,8 +226,9 @@ def test_a_node_that_reboots_resets_its_own_former_connections(lab, cluster):
     connections = s.connect()
     wait_known(s.c["beta"], connections)
     s.c.power_cut("alpha")
-    # In the lab, the kernel survives a power cut, and would repeat its FINs.
+    # In the lab, the kernel survives a power cut, and would repeat its FINs, or send those that wait for a neighbor's address.
     run("ip", "netns", "exec", s.c.machine("alpha").netns, "ss", "-K", "sport = :%d" % PORT)
+    run("ip", "-n", s.c.machine("alpha").netns, "-6", "neigh", "flush", "dev", "front")
     s.c.power_on("alpha")
     wait_released(connections)
     wait_reported(s.c["alpha"], 10)
