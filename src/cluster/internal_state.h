@@ -352,6 +352,9 @@ struct cluster {
                 /* The first two flags are set once the arbiter's vote or its outage has been logged.
                  * `state_lost` means that the arbiter reports having no persistent state. */
                 bool vote_logged, outage_logged, state_lost;
+                /* Until `quiet_until`, the same decision in this term is not logged again. */
+                uint32_t decided_term;
+                instant quiet_until;
                 /* `state_lost` is set because the arbiter was restored from an outdated backup. */
                 bool state_outdated;
                 /* the version of the replicated state that the arbiter last reported as stored */

@@ -96,6 +96,9 @@ static void log_arbiter_unreachable(struct cluster *c, const char *text)
 static void log_arbiter_reply(struct cluster *c, const struct arbiter_reply *a, const char *text)
 {
         bool asked_much = a->type != ARBITER_PROBE && a->type != ARBITER_PREVOTE;
+        /* If the only link is slow, the leader needs the arbiter anew between any two heartbeats. */
+        bool is_repeated =
+                a->term == c->arbiter.decided_term && instant_before(c->now, c->arbiter.quiet_until);
 
         if (c->arbiter.outage_logged)
                 cluster_log(c, EVENT_QUORUM, CODE_ARBITER_REACHABLE, "", "the arbiter responds again");
@@ -110,14 +113,17 @@ static void log_arbiter_reply(struct cluster *c, const struct arbiter_reply *a, 
         else if (!a->state_lost && c->arbiter.state_lost)
                 cluster_log(c, EVENT_QUORUM, CODE_ARBITER_READMITTED, "",
                             "the arbiter can vote again, because haven has repaired its saved state");
-        if (asked_much && (!c->arbiter.vote_logged || a->granted == c->arbiter_refused))
+        if (asked_much && (a->granted == c->arbiter_refused || (!c->arbiter.vote_logged && !is_repeated)))
                 cluster_log(c, EVENT_QUORUM,
                             a->granted ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",
                             "the arbiter %s in leader election %u%s%s",
                             a->granted ? "votes for this node" : "does not vote for this node", a->term,
                             text ? ": " : "", text ? text : "");
-        if (asked_much)
+        if (asked_much) {
                 c->arbiter_refused = !a->granted;
+                c->arbiter.decided_term = a->term;
+                c->arbiter.quiet_until = instant_add(c->now, span_s(10));
+        }
         c->arbiter.vote_logged |= asked_much;
         c->arbiter.outage_logged = false;
         c->arbiter.state_outdated = a->state_lost && (a->state_outdated || c->arbiter.state_outdated);
