@@ -165,3 +165,15 @@ def test_guard_reports_two_owners(cluster):
     with pytest.raises(AssertionError, match="had two holders for 10.0 ms"):
         c.guard.check()
     c.guard.allow(0.011, "the test has added the address")
+
+
+@pytest.mark.simulated
+def test_exit_of_a_process_takes_no_time(cluster):
+    """The kernel needs real time to close haven-core's sockets, and does so in a thread that was killed while it slept."""
+    c = cluster(nodes=1, arbiter="none", watch=False)
+    c.start()
+    for _ in range(10):
+        began = now()
+        c["alpha"].haven("restart")
+        assert now() - began == pytest.approx(0.02)  # The command polls at this interval.
+        sleep(1)

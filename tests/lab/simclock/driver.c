@@ -20,6 +20,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -189,6 +190,16 @@ static bool add_new_threads(long newest)
 
 enum activity { ACTIVITY_ENDED, ACTIVITY_BUSY, ACTIVITY_ASLEEP, ACTIVITY_ZOMBIE };
 
+/* A thread that was killed in a sleep still shows that system call while it closes its files, which can wait for the
+ * kernel. It has lost its memory by then. */
+static bool is_exiting(const struct thread *t)
+{
+        char byte;
+
+        return process_vm_readv(t->id, &(struct iovec){&byte, 1}, 1, &(struct iovec){NULL, 1}, 1, 0) == -1 &&
+               errno != EFAULT;
+}
+
 /* The kernel marks a thread as sleeping before it tests the condition of the wait, and can preempt the thread
  * in between. Its file `stat` then shows the state S although it has work to do. A read of its file `syscall`
  * waits until the thread has really left the run queue. That file is also cheaper, but does not distinguish a
@@ -202,7 +213,8 @@ static enum activity read_activity(const struct thread *t)
 
                 if (strncmp(text, "running", 7) == 0)
                         return ACTIVITY_BUSY;
-                if (number == SYS_epoll_pwait || number == SYS_ppoll || number == SYS_futex)
+                if ((number == SYS_epoll_pwait || number == SYS_ppoll || number == SYS_futex) &&
+                    !is_exiting(t))
                         return ACTIVITY_ASLEEP;
         }
         ssize_t n = pread(t->stat_fd, text, sizeof(text), 0);
