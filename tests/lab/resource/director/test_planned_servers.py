@@ -49,8 +49,7 @@ def test_a_drain_holds_on_all_nodes_and_across_a_reboot(farm):
     c.haven("undrain", "10.77.1.202:80", node="beta")
     c.power_on("alpha")
     c.wait_well()
-    f.wait_state("one", "drained")
-    f.wait_state("two", "up")
+    wait_for(lambda: [f.server(name)["state"] for name in ("one", "two")] == ["drained", "up"], 30, f.lvs)  # A standby has no table.
     c.haven("undrain", "10.77.1.201", node="alpha")
     f.wait_share({"one": 4, "two": 4})
 
