@@ -96,7 +96,7 @@ static void log_arbiter_unreachable(struct cluster *c, const char *text)
 static void log_arbiter_reply(struct cluster *c, const struct arbiter_reply *a, const char *text)
 {
         bool asked_much = a->type != ARBITER_PROBE && a->type != ARBITER_PREVOTE;
-        /* If the only link is slow, the leader needs the arbiter anew between any two heartbeats. */
+        /* If the only link is slow, the leader requests the vote again after each heartbeat. */
         bool is_repeated =
                 a->term == c->arbiter.decided_term && instant_before(c->now, c->arbiter.quiet_until);
 

@@ -230,7 +230,7 @@ static void apply_cluster_output(struct core *core)
         core_replication_update(core);
         core_mirrors_update(core);
         core_withdrawal_update(core);
-        /* haven-tcp must not forget the connections that the stop closes, because their clients might not be told. */
+        /* haven-tcp must keep the connections that the stop closes, because the resets might be lost. */
         if (gives_up_a_group(output))
                 core_connections_update(core);
         for (uint8_t i = 0; i < output->action_count; i++)
