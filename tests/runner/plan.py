@@ -146,8 +146,8 @@ class Plan:
                 # An entry that names no case becomes one, which fails.
                 for case in [case for case in cases if matches(case, [start])] or [start]:
                     if not matches(case, excluded):
-                        # The fresh roots share expensive fixtures between files.
-                        path = suite if suite == "fresh" else case.partition("::")[0]
+                        # The platform tests share expensive fixtures between files.
+                        path = suite if suite == "fresh" and not self.is_full else case.partition("::")[0]
                         # In two guests on a busy machine, the shell scripts of heartbeat miss their deadlines.
                         is_timing = cases.get(case) or (self.is_full and path == "guest/test_moving.py")
                         groups[path, TIMING if is_timing else WAITING][variant + case] = self.key(case, env)
