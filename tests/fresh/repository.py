@@ -39,9 +39,22 @@ def builder(release):
     return cache.cached("builder-" + release, packages, lambda directory: bootstrap(directory, release, packages))
 
 
+def git(*words):
+    return run("git", "-c", "safe.directory=*", "-C", ROOT, *words)
+
+
 def source_files():
-    listed = run("git", "-c", "safe.directory=*", "-C", ROOT, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+    listed = git("ls-files", "-z", "--cached", "--others", "--exclude-standard")
     return sorted(name for name in set(listed.split("\0")) if os.path.isfile(os.path.join(ROOT, name)))
+
+
+def build_packages(release, revision, directory):
+    """Turns the directory, which has the file source.tar, into a repository."""
+    objects = "%s/ccache-%s" % (cache.DIRECTORY, release)
+    os.makedirs(objects, exist_ok=True)
+    with cache.locked("build-" + release):  # The second of two builds finds most objects in ccache.
+        run(*IDLE, "unshare", "--mount", "sh", "-ec", BUILD, builder(release), objects, directory, revision)
+    index(directory)
 
 
 def haven_packages(release):
@@ -56,13 +69,17 @@ def haven_packages(release):
 
     def build(directory):
         run("tar", "-c", "-f", directory + "/source.tar", "-C", ROOT, "--null", "--files-from=-", input="\0".join(files))
-        revision, objects = run(ROOT + "/packaging/revision").strip(), "%s/ccache-%s" % (cache.DIRECTORY, release)
-        os.makedirs(objects, exist_ok=True)
-        with cache.locked("build-" + release):  # The second of two builds finds most objects in ccache.
-            run(*IDLE, "unshare", "--mount", "sh", "-ec", BUILD, builder(release), objects, directory, revision)
-        index(directory)
+        build_packages(release, run(ROOT + "/packaging/revision").strip(), directory)
 
     return cache.cached("haven-" + release, (digest.hexdigest(), BUILD), build)
+
+
+def packages_of_commit(release, commit):
+    def build(directory):
+        git("archive", "-o", directory + "/source.tar", commit)
+        build_packages(release, commit, directory)
+
+    return cache.cached("haven-" + release, (commit, BUILD), build)
 
 
 def haven_dependencies(directory):

@@ -127,11 +127,11 @@ class Pair(Shop):
 
     haven = ("haven",)
 
-    def __init__(self, debian, boot_seconds=0):
+    def __init__(self, debian, boot_seconds=0, guide=ShopGuide):
         super().__init__(debian, boot_seconds)
         self.add_server("web2", 2)
         self.server["witness"] = debian.add("witness", 9, haven=["haven-witness"], boot_seconds=boot_seconds)
-        self.guide = ShopGuide(self)
+        self.guide = guide(self)
         steps = self.guide.steps
         drill, failure = (next(i for i, step in enumerate(steps) if step.head == head) for head in ("healthy web1", "fail web1"))
         self.handover, self.drill, self.way_back = steps[:drill + 1], steps[drill + 1:failure], steps[failure + 1:]

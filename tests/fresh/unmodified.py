@@ -76,9 +76,10 @@ class RootDisk(Disk):
 class Debian:
     """Makes the machines of one release in a lab. They share their repositories of haven's packages and of updates."""
 
-    def __init__(self, lab, release=RELEASE):
+    def __init__(self, lab, release=RELEASE, commit=None):
+        """With `commit`, the machines get that commit's packages of haven instead of those of the working tree."""
         self.lab, self.release = lab, release
-        self.haven = repository.haven_packages(release)
+        self.haven = repository.packages_of_commit(release, commit) if commit else repository.haven_packages(release)
         self.updates = os.path.join(lab.directory, "updates-" + release)
         self.sources = {self.haven}
         self.published = 0
@@ -103,6 +104,12 @@ class Debian:
         """After its next `apt-get update`, each machine finds a later version of these packages, with the same content."""
         self.published += 1
         repository.later_versions(sorted(self.sources), packages, "+update%d" % self.published, self.updates)
+
+    def publish_working_tree(self):
+        """After its next `apt-get update`, each machine finds haven's packages of the working tree."""
+        for path in glob.glob(repository.haven_packages(self.release) + "/*.deb"):
+            shutil.copy(path, self.updates)
+        repository.index(self.updates)
 
 
 class DebianMachine(Machine):

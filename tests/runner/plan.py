@@ -31,7 +31,7 @@ NOT_SANITIZED = [
 INSTALLATION = ["fresh/test_install.py", "fresh/test_package.py", "fresh/test_frozen_unit.py"]
 UNMODIFIED = ["fresh/test_unmodified.py", "fresh/test_databases.py", "fresh/test_tutorials.py", "fresh/test_upgrades.py",
               "fresh/test_copied_units.py", "fresh/test_setup.py", "fresh/test_volumes.py"]
-YEAR = "fresh/test_year.py"
+SHOP = ["fresh/test_year.py", "fresh/test_previous_release.py"]
 WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
 PLUGIN = ["-p", "runner.plugin"]
 BATCH_SECONDS, UNKNOWN_SECONDS = 300, 35
@@ -82,7 +82,7 @@ class Plan:
         self.add_pytest("", ["guest", "lab"], MOVING="1", HAVEN_MARIADB_PLUGINS=os.path.abspath("build/mariadb/plugin"))
         self.add_pytest("newer/", NEWER, HAVEN_SERVERS=os.path.abspath("build/newer/bin"))
         self.add_pytest("mysql-8.0/", [DATABASE + "test_mysql.py"], HAVEN_MYSQL="8.0")
-        self.add_pytest("debian-12/", [*UNMODIFIED, YEAR], HAVEN_DEBIAN="bookworm")
+        self.add_pytest("debian-12/", [*UNMODIFIED, *SHOP], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", UNMODIFIED, HAVEN_DEBIAN="trixie")
         quick = [name for name in read_list("tests/quick.txt") if name.startswith("lab/")]
         self.add_pytest("sanitized/", [*quick, "lab/explore", "lab/resource/test_reconfiguration.py"], NOT_SANITIZED,
@@ -97,7 +97,7 @@ class Plan:
         self.add_pytest("debian-12/", [*INSTALLATION, *debian_12], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", INSTALLATION, HAVEN_DEBIAN="trixie")
         self.add_pytest("cross/", [cross], HAVEN_DEBIAN="trixie")
-        self.add_pytest("", ["fresh"], [*INSTALLATION, *UNMODIFIED, YEAR, *debian_12, cross])
+        self.add_pytest("", ["fresh"], [*INSTALLATION, *UNMODIFIED, *SHOP, *debian_12, cross])
         self.add_generated_sources(PLAIN)
         self.jobs.append(Job("old-glibc", ["tests/old-glibc", PLAIN], keys={"old-glibc": self.keys.of_tree()}, needs=("build-generated",),
                              weight=CORES))
