@@ -177,9 +177,11 @@ void inspect_find_listeners(struct inspection *in, const struct program *program
         if (count == 0)
                 return;
         read_listeners(in);
-        for (walk.program = programs; walk.program < programs + count; walk.program++)
+        for (size_t i = 0; i < count; i++) {
+                walk.program = &programs[i];
                 if (walk.program->cgroup[0])
                         (void)nftw(walk.program->cgroup, assign_cgroup, 8, FTW_PHYS);
+        }
 }
 
 json_t *inspect_list_listeners(const struct program *p)
@@ -195,7 +197,8 @@ json_t *inspect_list_listeners(const struct program *p)
 void inspect_ports(struct inspection *in, const struct program *programs, size_t count)
 {
         inspect_find_listeners(in, programs, count);
-        for (const struct program *p = programs; p < programs + count; p++) {
+        for (size_t i = 0; i < count; i++) {
+                const struct program *p = &programs[i];
                 if (json_has_string(p->group, "owner", in->self))
                         describe_ports(in, p);
                 else if (json_get_bool(p->group, "is_standby"))

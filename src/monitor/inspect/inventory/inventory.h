@@ -7,7 +7,7 @@
 
 #include "monitor/inspect/inspect.h"
 
-/* programs.c. Returns the programs of all groups, and reports their unreplicated state. */
+/* programs.c. Returns the programs of all groups, or NULL if there is none. Reports their unreplicated state. */
 struct program *inventory_take(struct inspection *in, size_t *ret_count);
 void inventory_free(struct inspection *in, struct program *programs, size_t count);
 
