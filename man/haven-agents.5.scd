@@ -168,7 +168,8 @@ Name each node by its host name, because some agents connect to the nodes by nam
 For heartbeat:redis, valkey, pgsql, pgsqlms, mysql and mariadb, haven asks each replica every 5s whether it replicates. haven uses the same
 client program, socket and account as the agent. PostgreSQL must be version 10 or later. The primary is asked too; see
 *instance-not-replicating* and *instance-hung* in _problems.md_. If the monitor action of a hung primary times out, the primary has failed,
-and haven kills it before the stop action.
+and haven kills it before the stop action. An instance of any agent that is suspended or deadlocked is killed in the same way; see *Unread
+requests* in *haven-checks*(7).
 
 For other agents, the status of the resource says "replication is not verified". A switchover can then lose the writes that the replica
 lacks.
