@@ -1,6 +1,7 @@
 """The mysql resource with real servers (mysql_cluster.py). A full copy takes long, so each test checks several things."""
 import concurrent.futures
 import contextlib
+import glob
 import json
 import os
 
@@ -392,6 +393,21 @@ def test_rebuild_and_adopt(start):
     assert private(c, "beta", "before/shop") and not private(c, "beta", "before/haven.redundant")
 
 
+def begin_stalled_backup(alpha, pool):
+    """Returns a backup that lasts until its disk is thawed. The server hardly limits the rate of a small backup, so that can end
+    before the freeze. The redo log is copied last."""
+    for directory in ("/mnt/backups/%d" % number for number in range(10)):
+        backup = pool.submit(ask, alpha, "clone local data directory '%s'" % directory)
+        wait_for(lambda d=directory: os.path.exists(alpha.path(d + "/ibdata1")), PATIENCE, "the backup begins", 0.002)
+        alpha.run("fsfreeze", "-f", "/mnt/backups")
+        if not glob.glob(alpha.path(directory + "/#innodb_redo/*")):
+            return backup
+        alpha.run("fsfreeze", "-u", "/mnt/backups")
+        backup.result()
+        alpha.run("rm", "-r", directory)
+    raise AssertionError("no backup was frozen while it copied the tables")
+
+
 def test_a_copy_waits_for_a_backup_and_keeps_its_scratch_server(start):
     c = start()
     alpha = c.machine("alpha")
@@ -400,9 +416,7 @@ def test_a_copy_waits_for_a_backup_and_keeps_its_scratch_server(start):
     os.chmod(alpha.path("/mnt/backups"), 0o777)
     ask(alpha, "set global clone_max_data_bandwidth = 1")
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        backup = pool.submit(ask, alpha, "clone local data directory '/mnt/backups/first'")
-        wait(c, lambda: os.path.exists(alpha.path("/mnt/backups/first/ibdata1")), "the backup begins")
-        alpha.run("fsfreeze", "-f", "/mnt/backups")  # The backup lasts until its disk is thawed.
+        backup = begin_stalled_backup(alpha, pool)
         try:
             ask(alpha, "set global clone_max_data_bandwidth = 0")
             rebuild = pool.submit(c.haven, "database", "rebuild", GROUP, "beta", timeout=2 * PATIENCE)
