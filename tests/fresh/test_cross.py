@@ -46,7 +46,7 @@ def test_the_unit_tests_and_the_simulator_pass(lab, architecture):
     os.makedirs(cache, exist_ok=True)
     typed(root, "PATH=/usr/lib/ccache:/usr/sbin:/usr/bin", "CCACHE_DIR=/mnt", "CCACHE_DEPEND=1", "sh", "-ec",
           "cd %s; meson setup /build --cross-file tests/fresh/%s.ini -Dwerror=true -Ddebug=false --auto-features=enabled\n"
-          "ninja -k0 -C /build all meson-test-prereq" % (CLONE, architecture), cache=cache)
+          "ninja --quiet -k0 -C /build all meson-test-prereq >&2" % (CLONE, architecture), cache=cache)
     machine = lab.add_machine(architecture, 1, lab.networks, mounts=["root:" + root])
 
     def sh(text, check=True):

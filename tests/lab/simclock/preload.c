@@ -103,8 +103,9 @@ static int64_t add(int64_t a, int64_t b)
 
 static int64_t to_ns(const struct timespec *t)
 {
-        return !t || t->tv_sec >= SIMCLOCK_NEVER / NS_PER_S ? SIMCLOCK_NEVER
-                                                            : t->tv_sec * NS_PER_S + t->tv_nsec;
+        int64_t seconds = t ? t->tv_sec : INT64_MAX; /* time_t can have 32 bits. */
+
+        return seconds >= SIMCLOCK_NEVER / NS_PER_S ? SIMCLOCK_NEVER : seconds * NS_PER_S + t->tv_nsec;
 }
 
 static struct timespec to_timespec(int64_t ns)
