@@ -234,8 +234,20 @@ def test_redis_is_reported_until_it_keeps_a_journal(servers):
     ("touch -d @1600000000 dump", False)], ids=["only-at-stop", "journal", "after-start", "before-stop", "not-at-stop"])
 def test_recorded_stop_is_judged_by_the_times_of_the_files(server, script, is_reported):
     start_script(server, "app", "cd /var/lib/app; echo x >dump; touch -d @1700000000.1 dump; " + script, "User=app")
+    assert is_stop_reported(server) == is_reported
+
+
+@pytest.mark.parametrize("owner", ["app", "nobody"])
+def test_file_from_just_before_a_stop_counts_only_for_its_owner(server, owner):
+    """The service that was stopped before this one has just written its file."""
+    start_script(server, "app", "cd /var/lib/app; echo x >dump; touch -d @1699999999.995 dump", "User=app")
+    server.machine.run("chown", owner + ":nogroup", "/var/lib/app/dump")
+    assert is_stop_reported(server) == (owner == "app")
+
+
+def is_stop_reported(server):
     with open(os.path.join(os.path.dirname(__file__), "description-6.json"), encoding="ascii") as f:
         request = {"self": "alpha", "peers": {"beta": {"description": f.read()}}, "replicated": {"/var/lib/app": "web"},
                    "groups": [{"name": "web", "owner": "alpha", "programs": [{"object": "process app", "unit": "app.service"}]}]}
     findings = json.loads(server.machine.run("sh", "-c", INSPECT + " 3>&1", input=json.dumps(request)).stdout)["findings"]
-    assert any(finding["code"] == "state-saved-at-stop" for finding in findings) == is_reported
+    return any(finding["code"] == "state-saved-at-stop" for finding in findings)

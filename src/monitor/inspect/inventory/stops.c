@@ -43,7 +43,9 @@ static void find_writes(struct writes *w, const char *directory, int levels)
                 if (!S_ISREG(st.st_mode) || st.st_size == 0 || json_object_get(w->program->open_files, path))
                         continue;
                 int64_t at = inspect_time_us(st.st_mtim);
-                if (at >= w->began_us - CLOCK_TICK.us && at <= w->ended_us)
+                /* The last tick before the stop also has the writes of the program that was stopped before. */
+                int64_t tick = inventory_is_writable_by(w->program->accounts, &st) ? CLOCK_TICK.us : 0;
+                if (at >= w->began_us - tick && at <= w->ended_us)
                         w->at_stop = true;
                 else if (at > w->began_us - QUIET_TIME.us)
                         w->while_running = true;
