@@ -75,13 +75,15 @@ static bool awaits_data(const json_t *unit, const char *path, const json_t *dire
                text_has_word(json_get_string(unit, "ReadWritePaths"), path) || st.st_mode & S_IWOTH;
 }
 
-/* A server that keeps its data in memory has a single file, which it opens only to save everything. SQLite looks alike. */
+/* A server that keeps its data in memory has a single file, which it opens only to save everything. SQLite looks
+ * alike, and so does one session in a directory that all accounts share. */
 static bool holds_snapshot(const char *path, const json_t *directory)
 {
         char head[16];
         glob_t found;
+        struct stat st;
 
-        if (json_get_bool(directory, "is_open") ||
+        if (json_get_bool(directory, "is_open") || stat(path, &st) == -1 || st.st_mode & S_IWOTH ||
             glob(PATH_FORMAT("%s/*", path), GLOB_MARK, NULL, &found) != 0)
                 return false;
         bool is_snapshot = found.gl_pathc == 1 &&
