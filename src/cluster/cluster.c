@@ -598,6 +598,10 @@ void cluster_preview_settings(const struct cluster *c, const struct cluster_sett
         *ret_copy = *c;
         ret_copy->settings = &ret_copy->own_settings;
         replace_settings(ret_copy, settings);
+        /* The nodes that agree on the members and the arbiter now will get the same change. */
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (c->peer[i].status.members == cluster_membership_digest(c))
+                        ret_copy->peer[i].status.members = cluster_membership_digest(ret_copy);
         for (uint8_t g = 0; g < settings->group_count; g++) {
                 struct assignment *a = maintenance_add_group(&ret_copy->state.document, &settings->group[g]);
                 int old = cluster_group_index(c, settings->group[g].id);

@@ -300,3 +300,13 @@ def test_a_change_is_applied_beside_the_previous_release(site, earlier, variable
         assert "on beta: in standby" in c.apply("alpha", on_beta, check=False).stderr
     c.run("alpha", "online", "--wait", "beta")
     assert "group web moves " in c.apply("alpha", on_beta).stdout and c.owner("web") == "beta"
+
+
+def test_third_node_instead_of_the_arbiter_predicts_no_move(site):
+    c = site()
+    c.start()
+    c.haven("move", "web", "beta")
+    arbiter = re.search(r"(?m)^arbiter ping \{[^{}]*(\{[^{}]*\}[^{}]*)*\}", c.text)[0]
+    text = c.text.replace(arbiter, "node gamma { address = {10.77.0.3, 10.77.1.3} }")
+    for name in c.nodes:
+        assert "group web is not interrupted" in c.apply(name, text, "--dry-run").stdout
