@@ -38,8 +38,9 @@ static bool install_on_local_node(const struct daemon_options *o, json_t **ret_v
         json_t *version = *ret_version = version_store_current(o);
         bool expired = version_get_state(version) == VERSION_UNCONFIRMED &&
                        version_confirm_time_left(o, version).us == 0;
-        return !version ||
-               ((!expired || revert_version(o, version, why)) && install_version_if_needed(o, version, why));
+        /* On a full disk, the installation can succeed without being recorded. */
+        return !version || ((!expired || revert_version(o, version, why)) &&
+                            install_version_if_needed(o, version, why) && install_is_done(o, version));
 }
 
 static bool offer_version_to_node(const struct daemon_options *o, struct admin_session *s, int node,

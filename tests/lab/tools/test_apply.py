@@ -1,4 +1,5 @@
 """`haven apply`, `haven rotate-key` and `haven report`: changes and queries that involve the files of all nodes."""
+import glob
 import json
 import os
 import random
@@ -118,6 +119,20 @@ def test_an_offline_node_receives_the_change_from_any_node(site):
     c.power_cut("alpha")
     c.power_on("gamma")
     wait_for(lambda: c["gamma"].status() and c.has("gamma", 2), 60, "the change on gamma")
+
+
+def test_an_installation_that_was_not_recorded_is_repeated(site):
+    """A directory in the record's place has the effect of a disk that fills up during the change."""
+    c = site()
+    c.apply("alpha", c.marked(1))
+    [record] = glob.glob(c.machine("beta").path(c["beta"].state_dir) + "/**/installed.json", recursive=True)
+    os.remove(record)
+    os.mkdir(record)
+    c.apply("alpha", c.marked(2))
+    wait_for(lambda: c["beta"].log().count("version 3, which root applied on alpha, is in effect") >= 3, 60, "beta tries again")
+    os.rmdir(record)
+    wait_for(lambda: "not yet in effect" not in c.run("alpha", "apply", "--list").stdout, 90, "beta has recorded the version")
+    assert c.all_have(2)
 
 
 def test_an_unconfirmed_change_is_reverted(site):
