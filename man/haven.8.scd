@@ -67,7 +67,8 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 	listed on standard error.
 
 *explain* _GROUP_
-	Explains the group's placement, with each node's eligibility and capacity, and the constraints.
+	Explains the group's placement, with each node's eligibility and capacity, and the constraints. Only the leader shows that a
+	database's primary has exited on a node in the last 30 s, which makes *move* refuse that node.
 
 *checks* [*--json*]
 	Lists the checks of every group and of this node, and the watched services on each host, with their states and ages. It also shows each

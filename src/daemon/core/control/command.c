@@ -519,6 +519,7 @@ static const char *refused_move_text(const struct core *core, const struct reque
 {
         int group = config_find_group(core->config, request->group),
             node = config_find_node(core->config, request->node);
+        uint8_t leader = cluster_leader(core->cluster);
         char why[CLUSTER_TEXT_SIZE];
         enum reason_code code = group < 0 || node < 0 ? CODE_ELIGIBLE
                                                       : cluster_eligibility(core->cluster, (uint8_t)group,
@@ -526,9 +527,10 @@ static const char *refused_move_text(const struct core *core, const struct reque
 
         if (group >= 0 && core_maintenance_explain(core, group, why, sizeof(why)))
                 text_format(text, size, "cannot move the group: %s", why);
-        else if (code == CODE_ELIGIBLE)
-                text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s'", request->group,
-                            request->node[0] ? " to " : "", request->node, request->group);
+        else if (code == CODE_ELIGIBLE) /* Only the leader knows some obstacles, such as a primary's exit. */
+                text_format(text, size, "cannot move %s%s%s now; see 'haven explain %s' on %s",
+                            request->group, request->node[0] ? " to " : "", request->node, request->group,
+                            leader == NODE_NONE ? "the leader" : core->config->node[leader].name);
         else if (code == CODE_MARKED_FAILED)
                 text_format(text, size,
                             "cannot move %s to %s: %s; fix the cause and run 'haven clear %s' first",

@@ -1,9 +1,10 @@
 """The decisions of haven-core and haven-data about a replicated database, on the simulated clock."""
+import re
 import signal
 
 import pytest
 
-from lab import now, sleep
+from lab import now, sleep, wait_for
 from lab.fake_database import GROUP, FakeDatabase
 from lab.health import wait_healthy, wait_problem
 
@@ -75,6 +76,19 @@ def test_hung_primary_is_replaced_after_its_timeout(lab, cluster):
     began = db.c.machine("alpha").kill(db.pids("alpha"), signal.SIGSTOP)
     took = writer.wait_commit("beta").at - began
     assert 20 <= took <= 23 and not db.lost(writer)
+
+
+def test_refused_move_leads_to_its_reason_on_every_node(lab, cluster):
+    db = FakeDatabase(lab, cluster)
+    writer = db.start_writer()
+    db.c.machine("alpha").kill(db.pids("alpha"))
+    writer.wait_commit("beta")
+    for node in db.c.nodes:
+        wait_for(lambda node=node: re.search(r"alpha: (eligible|.* has just exited)", db.c[node].haven("explain", GROUP).stdout), 10,
+                 "nothing else keeps the group from alpha")
+        said = db.c[node].haven("move", GROUP, "alpha", check=False).stderr
+        elsewhere = re.search(r"' on (\w+)", said)
+        assert "has just exited" in db.c[elsewhere[1] if elsewhere else node].haven("explain", GROUP).stdout, said
 
 
 def test_strict_primary_commits_nothing_without_a_replica(lab, cluster):
