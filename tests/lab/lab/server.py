@@ -53,9 +53,13 @@ def kept():
     return place
 
 
-@functools.lru_cache(maxsize=None)
 def installed(product=None):
     """A folder with what `make install` puts below /. `product` is another build directory."""
+    return install_once(product)  # A cache has separate entries for an omitted argument and for its default.
+
+
+@functools.lru_cache(maxsize=None)
+def install_once(product):
     folder = kept() + ("/other" if product else "/haven")
     run("meson", "install", "-C", product or build(), "--no-rebuild", "--quiet", "--destdir", folder)
     return folder
