@@ -27,6 +27,8 @@
 #define BINLOG_POSITION_FILE "xtrabackup_binlog_info"
 /* Name of mariabackup's binary log position file in MariaDB 11.1 and later. */
 #define BINLOG_POSITION_FILE_V11 "mariadb_backup_binlog_info"
+/* A request for a copy that comes this soon after the last transfer suggests that the transfer has failed. */
+#define REPEATED_REQUEST_MS 60000
 
 bool maria_clone_needs_position(const struct data_settings *s)
 {
@@ -105,17 +107,18 @@ static const char *copy_last_line(const char *message, char line[static DATA_TEX
         return line;
 }
 
-/* Copies the last line of a failed job's output to `line`, followed by mariabackup's error message if there
- * is one. Returns `line`. */
+/* Copies the last line of a failed job's output to `line`, followed by the error message of mbstream or
+ * mariabackup if there is one. Returns `line`. */
 static const char *describe_job_failure(const char *message, char line[static DATA_TEXT_SIZE])
 {
-        static const char *const signs[] = {"FATAL ERROR: ", "[ERROR] ", "Failed to ", "Error: ", "error: "};
+        static const char *const signs[] = {"mbstream: ", "FATAL ERROR: ", "[ERROR] ",
+                                            "Failed to ", "Error: ",       "error: "};
         size_t n = strlen(copy_last_line(message, line));
         const char *at = NULL;
 
         for (size_t i = 0; i < ARRAY_SIZE(signs) && at == NULL; i++)
                 at = strstr(message, signs[i]);
-        if (at != NULL && strstr(line, "failed with exit status") != NULL)
+        if (at != NULL && strstr(line, " failed ") != NULL)
                 text_format(line + n, DATA_TEXT_SIZE - n, ": %.*s", (int)strcspn(at, "\n"), at);
         return line;
 }
@@ -305,6 +308,17 @@ static bool write_backup_option_file(struct data_context *d, char option[static 
         return false;
 }
 
+/* Returns an option for mariabackup, or NULL. Some statements, such as a TRUNCATE that has failed on a full
+ * disk, make every backup unusable until the next checkpoint, which a quiet server puts off indefinitely. A
+ * checkpoint slows a busy server down, so the first attempt does without. Older releases ignore the option. */
+static char *checkpoint_option(const struct maria_engine *m)
+{
+        bool is_repeated =
+                m->next_clone_send != 0 && data_now_ms() < m->next_clone_send + REPEATED_REQUEST_MS;
+
+        return is_repeated ? "--loose-innodb-log-checkpoint-now" : NULL;
+}
+
 void maria_serve_clone_requests(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
@@ -337,8 +351,19 @@ void maria_serve_clone_requests(struct data_context *d)
         text_format(data, sizeof(data), "--datadir=%s", d->settings.data);
         text_format(socket, sizeof(socket), "--socket=%s", m->config.socket);
         text_format(user, sizeof(user), "--user=%s", d->settings.user);
-        char *argv[] = {h.program, "send",     (char *)to->address, port, d->settings.data, h.mariabackup,
-                        file,      "--backup", "--stream=mbstream", data, socket,           user,
+        char *argv[] = {h.program,
+                        "send",
+                        (char *)to->address,
+                        port,
+                        d->settings.data,
+                        h.mariabackup,
+                        file,
+                        "--backup",
+                        "--stream=mbstream",
+                        data,
+                        socket,
+                        user,
+                        checkpoint_option(m),
                         NULL};
         char *environment[] = {h.secret, NULL};
         data_job_start(d, "copy", argv, environment);

@@ -142,8 +142,16 @@ static int connect_to_receiver(const char *address, const char *port)
         return fd;
 }
 
+/* Ends mariabackup first. Otherwise its complaint about the closed pipe could become the last line. */
+static void abandon_backup(pid_t pid, const char *what, int error)
+{
+        kill(pid, SIGKILL);
+        child_wait(pid);
+        exit_with_error("\n%s: %s", what, strerror(error));
+}
+
 /* Sends the output of mariabackup. While there is no output, sends empty messages as keepalives. */
-static void send_backup_stream(struct maria_stream *s, int from)
+static void send_backup_stream(struct maria_stream *s, int from, pid_t pid)
 {
         static uint8_t bytes[STREAM_CHUNK_SIZE];
         struct pollfd fd = {.fd = from, .events = POLLIN};
@@ -156,9 +164,9 @@ static void send_backup_stream(struct maria_stream *s, int from)
                 if (ready > 0 && n == 0)
                         return;
                 if (n == -1 && errno != EINTR)
-                        exit_with_error("cannot read the output of mariabackup: %s", strerror(errno));
+                        abandon_backup(pid, "cannot read the output of mariabackup", errno);
                 if (!maria_stream_send(s, bytes, n > 0 ? (size_t)n : 0, false))
-                        exit_with_error("lost the connection to the replica: %s", strerror(errno));
+                        abandon_backup(pid, "lost the connection to the replica", errno);
                 sent += n > 0 ? (uint64_t)n : 0;
                 if (sent / BYTES_PER_MB >= reported_mb + 100) {
                         reported_mb = sent / BYTES_PER_MB;
@@ -186,7 +194,7 @@ static void send_copy(char **argument)
                         "the program that listens at %s did not identify itself as the replica that requested the copy; check that both nodes have the same cluster key",
                         argument[0]);
         int from = spawn_with_pipe(program, STDOUT_FILENO, &pid);
-        send_backup_stream(&s, from);
+        send_backup_stream(&s, from, pid);
         exit_if_program_failed(program[0], child_wait(pid));
         if (!maria_stream_send(&s, "", 0, true))
                 exit_with_error("lost the connection to the replica: %s", strerror(errno));
@@ -332,7 +340,8 @@ static void ensure_free_space(const struct clone_paths *p, uint64_t size, bool m
         remove_old_data(p->data);
 }
 
-static void receive_backup_stream(struct maria_stream *s, int to)
+/* Returns false if the reader of `to` has exited. */
+static bool receive_backup_stream(struct maria_stream *s, int to)
 {
         static uint8_t bytes[STREAM_CHUNK_SIZE];
         uint64_t got = 0, reported_mb = 0;
@@ -345,13 +354,14 @@ static void receive_backup_stream(struct maria_stream *s, int to)
                                 "the transfer of the data from the primary was interrupted after %llu MB: %s; havend's log on the primary might show why",
                                 (unsigned long long)got / BYTES_PER_MB, strerror(errno));
                 if (io_write_all(to, bytes, n) < 0)
-                        exit_with_error("cannot pass the received data to mbstream: %s", strerror(errno));
+                        return false;
                 got += n;
                 if (got / BYTES_PER_MB >= reported_mb + 10) {
                         reported_mb = got / BYTES_PER_MB;
                         print_status("%llu MB received", (unsigned long long)reported_mb);
                 }
         }
+        return true;
 }
 
 /* Extracts the version that follows the string `before` in `text`, such as "11.8.9" from "11.8.9-MariaDB".
@@ -439,9 +449,12 @@ static void receive_copy(char **argument)
         close(listening);
         ensure_free_space(&p, size, strcmp(argument[3], "may-remove") == 0);
         int to = spawn_with_pipe(unpack, STDIN_FILENO, &pid);
-        receive_backup_stream(&s, to);
+        bool is_passed_on = receive_backup_stream(&s, to);
         close(to);
         exit_if_program_failed(unpack[0], child_wait(pid));
+        /* mbstream exits with status 0 if it cannot create a file. */
+        if (!is_passed_on)
+                exit_with_error("%s failed before the end of the data", unpack[0]);
         print_status("running mariabackup --prepare");
         prepare_backup(p.new_dir, argument[5]);
         int fd = open(p.new_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
