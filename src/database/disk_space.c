@@ -13,6 +13,7 @@
 /* With less free space than this, the next log segment may not fit; PostgreSQL's segments are 16 MiB. */
 #define FREE_BYTES_LOW_WATERMARK  (24ULL * 1024 * 1024)
 #define FREE_BYTES_HIGH_WATERMARK (64ULL * 1024 * 1024)
+#define SMALL_FILE_BYTES          (1024ULL * 1024)
 #define KEPT_COPIES_INTERVAL_MS   10000
 #define EMPTY_DATABASE_MB_MAX     100
 #define OPEN_DIRECTORIES_MAX      8
@@ -31,6 +32,11 @@ bool data_disk_is_nearly_full(const char *data, const char *log, bool was)
         if (is_free_space_below(data, wanted))
                 return true;
         return log != NULL && is_free_space_below(PATH_FORMAT("%s/%s", data, log), wanted);
+}
+
+bool data_disk_is_full(const char *path)
+{
+        return is_free_space_below(path, SMALL_FILE_BYTES);
 }
 
 static dev_t measured_device;

@@ -8,6 +8,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "database/disk_space.h"
 #include "database/mariadb/replication/local_gtids.h"
 #include "database/replace_data.h"
 
@@ -171,6 +172,19 @@ static bool was_replicated(const struct maria_engine *m, struct gtid g)
         return gtid_set_covers(&m->state.slave_pos, g) || gtid_set_ends_with(&m->history.relayed, g);
 }
 
+/* Setting gtid_slave_pos truncates an InnoDB table. If that fails for lack of space, the redo log names a
+ * tablespace that does not exist, and the server cannot recover from a crash until its next checkpoint. */
+static bool has_room_for_slave_position(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+
+        if (!data_disk_is_full(d->settings.data))
+                return true;
+        text_copy(m->sql_error, sizeof(m->sql_error),
+                  "the disk is full; free space on the file system of the data directory");
+        return false;
+}
+
 static bool set_slave_position(struct maria_engine *m, const struct gtid_set *position)
 {
         char text[GTID_TEXT_SIZE];
@@ -198,6 +212,8 @@ enum data_step_result maria_history_advance_slave_position(struct data_context *
                     !(m->peer[d->desired.owner].is_primary &&
                       gtid_history_contains(m->primary.history, written.entry[i])))
                         return DATA_STEP_PENDING;
+        if (!has_room_for_slave_position(d))
+                return DATA_STEP_FAILED;
         int r = m->state.slave.configured ? 0 : maria_remove_private_file(&d->settings, MARIA_HISTORY_FILE);
         if (data_file_note_error(MARIA_PRIVATE_PATH(&d->settings, MARIA_HISTORY_FILE), r))
                 return DATA_STEP_PENDING;
@@ -210,7 +226,7 @@ bool maria_history_rewind_slave_position(struct data_context *d)
         struct maria_engine *m = maria_get_engine(d);
         struct gtid_set position = m->state.slave_pos;
 
-        if (m->history.matched_at <= m->change_master_at)
+        if (m->history.matched_at <= m->change_master_at || !has_room_for_slave_position(d))
                 return true;
         /* The next step finds replication stopped, and configures it again. */
         return maria_local_gtids_strip_position(&position, m->history.local, m->primary.history) &&

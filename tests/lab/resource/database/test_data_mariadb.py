@@ -366,6 +366,10 @@ def test_damaged(group):
     writer.check(beta)
 
 
+def fill(directory):
+    subprocess.run(["dd", "if=/dev/zero", "bs=4k", "of=%s/filler" % directory], stderr=subprocess.DEVNULL, check=False)
+
+
 def test_full_disk(group):
     """The server would try again after a minute: it is started anew as soon as there is room."""
     g = group("alpha")
@@ -375,18 +379,14 @@ def test_full_disk(group):
     g.first("alpha")
     writer = Writer(g)
     writer.more()
-
-    def fill():
-        subprocess.run(["dd", "if=/dev/zero", "bs=4k", "of=%s/filler" % alpha.data], stderr=subprocess.DEVNULL)
-
-    fill()
+    fill(alpha.data)
     alpha.until("waits for room", text="primary; the disk is full: writes are waiting for free space")
     os.remove(alpha.data + "/filler")
     alpha.until("ended", left=g.epoch)
     g.give(alpha)
     writer.more()
     # one that starts meanwhile sleeps, too
-    fill()
+    fill(alpha.data)
     os.kill(alpha.server(), signal.SIGKILL)
     alpha.until("ended", left=g.epoch)
     g.give(alpha)
@@ -394,3 +394,54 @@ def test_full_disk(group):
     os.remove(alpha.data + "/filler")
     writer.more()
     writer.check()
+
+
+def test_former_primary_with_a_full_disk_survives_a_crash(group):
+    """It must not set gtid_slave_pos before there is room, because that would damage its redo log."""
+    g = group("alpha", "beta")
+    alpha, beta = g.nodes.values()
+    os.mkdir(alpha.data)
+    run("mount", "-t", "tmpfs", "-o", "size=200M", "lab", alpha.data)
+    g.first("alpha")
+    alpha.ask("create table shop.cache (id int)")
+    g.owner = None
+    alpha.let_go()
+    alpha.close()
+    fill(alpha.data)
+    g.owner = "alpha"
+    g.give(beta)
+    beta.until("leads", role="leader", epoch=g.epoch)
+    alpha.start()
+    g.tell()
+    alpha.says("cannot replicate from beta: the disk is full")
+    os.remove(alpha.data + "/filler")
+    g.join(alpha)
+    alpha.kill()
+    g.leave(alpha)
+    alpha.start()
+    g.tell()
+    g.join(alpha)
+    assert not any("copy" in event for event in alpha.events)
+
+
+def test_copy_after_a_truncate_on_a_full_disk(group):
+    """Until the next checkpoint, mariabackup sends that table twice, and mbstream exits early with status 0."""
+    import pymysql
+    g = group("alpha", "beta")
+    alpha, beta = g.nodes.values()
+    small = alpha.data + "/small"
+    run("mount", "-t", "tmpfs", "-o", "size=1M,X-mount.mkdir", "lab", small)
+    g.first("alpha")
+    without_data(g, "")
+    alpha.ask("create table small.cache (id int)")
+    fill(small)
+    with pytest.raises(pymysql.err.OperationalError, match="is full"):
+        alpha.ask("truncate small.cache")
+    os.remove(small + "/filler")
+    alpha.ask("truncate small.cache")
+    alpha.ask("insert into small.cache values (7)")
+    beta.start()
+    g.tell()
+    beta.says("cache.new' (Errcode: 17")
+    g.join(beta)
+    assert beta.ask("select id from small.cache") == ((7,),)
