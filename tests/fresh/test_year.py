@@ -7,6 +7,9 @@ from lab import Lab
 from shop import Pair
 from unmodified import Debian
 
+# Beside machines with their own kernel, pages become slow and upgrades long, and haven rightly reports that.
+pytestmark = pytest.mark.timing
+
 
 @pytest.fixture(scope="module")
 def shop(request):
