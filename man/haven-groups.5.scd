@@ -77,7 +77,7 @@ order.
 	wait for a response reconnect at once. The active node sends the connections to the group's virtual IPs, up to 262,144, to the other
 	nodes within 250 ms. The new node resets them when the service is ready, and logs their number. Connections that can continue are left
 	alone: those that are kept or resumed, and those that a director or conntrackd has taken over. Nodes with an earlier release do not take
-	part. Tracking can cost a very busy service 7% of its throughput. Default: yes.
+	part. Tracking can cost a very busy service 6% of its throughput. Default: yes.
 
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
