@@ -21,14 +21,16 @@ if pq.found()
                                            dependencies: [data_ipc, cmocka, pq.as_system()]))
 endif
 if mariadb.found()
+  # The other functions of these files need the rest of haven-data, so the linker must drop them.
   test('data-mariadb-marks', executable('test-data-mariadb-marks', 'mariadb_marks_test.c', '../../../../src/database/mysql_family/replication/binlog.c',
                                         '../../../../src/database/mysql_family/crash_detection.c', '../../../../src/database/mysql_family/directory.c', '../../../../src/database/mysql_family/replication/gtid.c',
                                         '../../../../src/database/mysql_family/clone/preserve_data.c', '../../../../src/database/mariadb/table_scan.c',
                                         '../../../../src/database/mysql_family/outside_run.c', '../../../../src/database/mariadb/recovery.c',
                                         '../../../../src/database/mariadb/replication/history.c', '../../../../src/database/mariadb/replication/local_gtids.c',
                                         '../../../../src/database/mysql_family/replication/maintenance.c', '../../../../src/database/mysql_family/config/validate.c',
-                                        dependencies: [child_blocking, data_ipc, cmocka, mariadb.as_system()]))
-  # The other functions of the included files need the rest of haven-data, so the linker must drop them.
+                                        '../../../../src/database/disk_space.c',
+                                        dependencies: [child_blocking, data_ipc, cmocka, mariadb.as_system()],
+                                        c_args: '-ffunction-sections', link_args: '-Wl,--gc-sections'))
   test('data-delays', executable('test-data-delays', 'delays_test.c', dependencies: [data_ipc, cmocka, mariadb.as_system()],
                                  c_args: '-ffunction-sections', link_args: '-Wl,--gc-sections'))
   test('data-mariadb', executable('test-data-mariadb', 'mariadb_test.c', '../../../../src/database/mysql_family/replication/binlog.c', '../../../../src/database/mysql_family/replication/gtid.c',
