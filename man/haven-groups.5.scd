@@ -221,8 +221,9 @@ directories above it must not be symbolic links.
 
 While a node lacks a file that the active node has in these paths, it gets the group only in a failover or a shutdown. *haven move*,
 *standby* and *drill* first compare the present files, and are refused without *--force*. An automatic failback waits; for that, the nodes
-compare the names of their files every 10s, and when a node returns. The same holds if a path cannot be read or exceeds the limit of entries.
-Backup files, different contents, and paths whose *same-path-differs* is in *accept* prevent no move. Nor does a node of an earlier release.
+compare the names of their files every 10s, and when a node returns. The same holds if a path cannot be read or exceeds the limit of
+entries. Backup files, different contents, and paths whose *same-path-differs* is in *accept* prevent no move. Nor does a node of an earlier
+release.
 
 *haven copy* lists the differences in the given paths, or in all, asks, and makes the other nodes equal to this one. It also removes files
 that this node lacks, so after a failover, first run *haven copy --if-missing* on the former node. The command shows changed lines only of
