@@ -28,10 +28,11 @@ static const char *const hold_names[] = {
 static struct {
         char resource[2 * DATA_NAME_SIZE], name[UNIT_NAME_SIZE];
         pid_t helper;
-        int control, listener, client; /* systemd runs one command of the unit at a time. */
+        int control, listener, client; /* One request of the unit is served at a time. */
         uint64_t ordered_at;           /* When the unanswered UNIT_START was sent, or 0. */
         bool has_run;            /* That order has led to a "run" request, so its answer adds nothing. */
         bool restarts;           /* A start is announced to follow the next stop. */
+        bool awaits_run;         /* No "run" request has followed the last "ask". */
         uint64_t expected_until; /* The unit's next request should arrive by then. */
         uint64_t requested_at, package_seen_at;
         char start_error
@@ -215,6 +216,7 @@ static void begin_start(struct data_context *d)
 
         receive_start_result(unused);
         unit.restarts = false;
+        unit.awaits_run = true;
         if (d->hold != DATA_HOLD_NONE && unit.ordered_at != 0 && !unit.has_run)
                 refuse(d, "the unit was stopped while haven was starting it; run: systemctl start ",
                        unit.name);
@@ -249,6 +251,11 @@ bool data_unit_accept(struct data_context *d)
                 close(fd);
                 return true;
         }
+        /* ExecStartPost= has overtaken ExecStart=. It repeats its request while the main process exists. */
+        if (is_ours && unit.awaits_run && strcmp(word, "ready") == 0) {
+                close(fd);
+                return false;
+        }
         cleanup_close(&unit.client);
         unit.client = fd;
         unit.requested_at = data_now_ms();
@@ -258,6 +265,7 @@ bool data_unit_accept(struct data_context *d)
         case DATA_UNIT_ASK: begin_start(d); break;
         case DATA_UNIT_RUN:
                 unit.has_run = true;
+                unit.awaits_run = false;
                 unit.start_error[0] = '\0';
                 set_environment(text + head, n > head ? (size_t)(n - head) : 0);
                 if (unit.ordered_at != 0)

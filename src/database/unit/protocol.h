@@ -9,7 +9,8 @@
  *   run   ExecStart=. The process becomes the server. The request continues with a NUL and the unit's environment. The
  *         answer continues with the path of the log, additional environment entries, an empty string, and the command
  *         line.
- *   ready ExecStartPost=. haven-data answers when the server accepts connections, or has exited.
+ *   ready ExecStartPost=. haven-data answers when the server accepts connections, or has exited. It closes the connection
+ *         if "run" has not arrived yet.
  *   stop  ExecStop=. haven-data answers when it has stopped the server.
  *
  * Before systemd stops the unit, its companion runs `haven-unit announce NAME USER UNIT` (announce.h), which sends:

@@ -57,6 +57,18 @@ def test_restarted_primary_returns_and_its_group_keeps_running(lab, servers, eng
     s.check()
 
 
+@debian_engines
+def test_restart_succeeds_if_the_main_process_is_slow_to_begin(lab, servers, engine):
+    """On a busy machine, ExecStartPost= can reach haven-data before ExecStart= does."""
+    s = Site(lab, servers, engine)
+    command = re.findall(r"(?m)^ExecStart=(.*haven-unit run .*)", s.sh("alpha", "systemctl cat UNIT"))[0]
+    s.c.server["alpha"].write("etc/systemd/system/%s.d/zzz-slow.conf" % s.unit,
+                              "[Service]\nExecStart=\nExecStart=/bin/sh -c 'sleep 1; exec %s'\n" % command)
+    s.sh("alpha", "systemctl daemon-reload; systemctl restart UNIT\n" + s.write_once)
+    assert s.roles()[0] == "alpha"
+    s.check()
+
+
 @every_engine
 def test_restart_with_an_invalid_configuration_is_refused(lab, servers, engine):
     s = Site(lab, servers, engine)
