@@ -20,7 +20,8 @@ A failover does not involve the previous node. A stop removes the address from t
 because the next active node might already have it.
 
 Before a switchover, the target node checks the API. If the check fails twice, the switchover is canceled and the group keeps running,
-unless no other node can run the group. A failback waits until a start that is in progress has finished.
+unless no other node can run the group. That is the case after *haven standby* on one of two nodes; with *--wait*, that command undoes the
+standby when the address has not been assigned for 15 s. A failback waits until a start that is in progress has finished.
 
 ## The last known holder
 

@@ -1,6 +1,7 @@
 /* Verifies the result of a planned operation (service_watch.h). */
 #include "tools/cli/service_watch.h"
 
+#include "base/problem/types.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -58,8 +59,21 @@ static bool has_failed(const struct watched_group *before, const struct view_gro
         return failed && !(before->may_fail_over && has_next_node);
 }
 
-static enum service_state state_of_group(const struct watched_group *before, const struct view_group *g,
-                                         bool is_returning)
+/* A node that is chosen for lack of a better one keeps trying to assign a provider's address without a time
+ * limit. Returns the cause, or NULL. */
+static const char *find_failing_assignment(const struct view *v, const struct view_group *g)
+{
+        if (strcmp(g->state, "starting") != 0 || !has_eligibility(g, g->node, "node-degraded"))
+                return NULL;
+        for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
+                if (problem_is(p, &problem_provider_unassigned) && strcmp(p->group, g->name) == 0 &&
+                    strcmp(p->node, g->node) == 0)
+                        return p->cause;
+        return NULL;
+}
+
+static enum service_state state_of_group(const struct watched_group *before, const struct view *v,
+                                         const struct view_group *g, bool is_returning)
 {
         bool started = strcmp(g->state, "started") == 0;
 
@@ -69,6 +83,8 @@ static enum service_state state_of_group(const struct watched_group *before, con
                 return SERVICE_FAILED;
         if (started && (!before->must_pass_checks || !text_has_word("pending failed", g->verification)))
                 return SERVICE_VERIFIED;
+        if (find_failing_assignment(v, g))
+                return SERVICE_STALLED;
         /* A node that has lost an interface of the group waits for it without a time limit. */
         if (g->replica_count == 0 && strcmp(g->code, "waiting-for-files") != 0 &&
             has_eligibility(g, g->node, "node-not-ready"))
@@ -79,8 +95,10 @@ static enum service_state state_of_group(const struct watched_group *before, con
                        : SERVICE_STALLED;
 }
 
-static void describe_group(const struct view_group *g, enum service_state state, char *text)
+static void describe_group(const struct view *v, const struct view_group *g, enum service_state state,
+                           char *text)
 {
+        const char *assignment = find_failing_assignment(v, g), *detail = assignment ? assignment : g->text;
         bool started = strcmp(g->state, "started") == 0;
 
         if (state == SERVICE_FAILED)
@@ -94,7 +112,7 @@ static void describe_group(const struct view_group *g, enum service_state state,
                             "group %s has not come up with all its resources and checks", g->name);
         else
                 text_format(text, SERVICE_TEXT_SIZE, "group %s is %s%s%s%s%s", g->name, g->state,
-                            g->node[0] ? " on " : "", g->node, g->text[0] ? ": " : "", g->text);
+                            g->node[0] ? " on " : "", g->node, detail[0] ? ": " : "", detail);
 }
 
 enum service_state service_watch_evaluate(const struct service_watch *w, const struct view *v,
@@ -105,10 +123,11 @@ enum service_state service_watch_evaluate(const struct service_watch *w, const s
         text[0] = '\0';
         for (const struct watched_group *before = w->group; before < w->group + w->count; before++) {
                 const struct view_group *g = view_find_group(v, before->name);
-                enum service_state state = g ? state_of_group(before, g, w->is_returning) : SERVICE_VERIFIED;
+                enum service_state state =
+                        g ? state_of_group(before, v, g, w->is_returning) : SERVICE_VERIFIED;
                 if (g && (state > worst || !text[0])) {
                         worst = state;
-                        describe_group(g, state, text);
+                        describe_group(v, g, state, text);
                 }
         }
         return worst;

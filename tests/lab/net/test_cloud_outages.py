@@ -153,6 +153,17 @@ def test_move_to_the_last_holder_needs_no_api(lab, cluster):
     s.wait_served("alpha")
 
 
+@pytest.mark.parametrize("status", [503, 401])
+def test_standby_is_undone_if_the_api_has_just_failed(lab, cluster, status):
+    """No periodic check has noticed the failure, so the command is not refused."""
+    s = Site(lab, cluster, "hetzner-floating", "provider-interval = 1h").start()
+    wait_healthy(s.c)
+    s.cloud.failing = status
+    done = s.c.haven("standby", "alpha", "--timeout", "90s", check=False)
+    assert done.returncode == 1 and "the standby was undone" in done.stderr and "status %d" % status in done.stderr
+    s.wait_served("alpha")
+
+
 class WithoutPrimaryIp(HetznerFloating):
     def server(self, name):
         return {**super().server(name), "public_net": {"ipv4": None if name == "beta" else {"id": 1}, "ipv6": {"id": 2}}}
