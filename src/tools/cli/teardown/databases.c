@@ -81,18 +81,23 @@ static bool remove_private_directory(const char *data)
         return TOOL_RUN("mv", "--backup=numbered", "--no-target-directory", "--", path, outside);
 }
 
-/* The server's user has an account without a password, which root might lack. MariaDB has that account without haven too. */
+/* The server's user has an account without a password, which root might lack. MariaDB has that account without haven too.
+ * In MySQL, it needs the plugin auth_socket, which only some packages install. */
 static bool clean_mysql_family(const char *data, const char *user, const char *engine)
 {
-        const char *const *client = TOOL_ARGV("runuser", "-u", user, "--", engine, "--user", user,
-                                              "--skip-column-names", "--raw");
+        const char *const *client =
+                TOOL_TEST("runuser", "-u", user, "--", engine, "--user", user, "--execute=do 1")
+                        ? TOOL_ARGV("runuser", "-u", user, "--", engine, "--user", user,
+                                    "--skip-column-names", "--raw")
+                        : TOOL_ARGV(engine, "--host=localhost", "--protocol=socket", "--skip-column-names",
+                                    "--raw");
         auto_free char *drops = tool_read_with_input(
                 client,
                 "select concat('drop user ', quote(user), '@', quote(host), ';') from mysql.user where user like 'haven:%'");
         auto_free char *log = tool_read_with_input(client, "select @@log_bin_basename");
-        auto_free char *script =
-                config_xasprintf("set sql_log_bin = 0; drop table if exists mysql.haven_recovery;\n%s%s",
-                                 drops, strcmp(engine, "mysql") == 0 ? "drop user current_user();" : "");
+        auto_free char *script = config_xasprintf(
+                "set sql_log_bin = 0; drop table if exists mysql.haven_recovery;\n%s%s", drops,
+                strcmp(engine, "mysql") == 0 ? PATH_FORMAT("drop user '%s'@localhost;", user) : "");
 
         if (!tool_run_with_input(client, script))
                 return false;

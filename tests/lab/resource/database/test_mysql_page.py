@@ -7,15 +7,17 @@ import database_tutorial
 import databases_haven
 import manual_page as page
 import mysql_servers
-from lab import Lab, wait_for
+from lab import Lab
 
 PAGE = "docs/mysql.md"
 OPTIONS = "/etc/mysql/mysql.conf.d/mysqld.cnf"
-# The programs are not the distribution's, so they come with neither a unit nor option files.
+# The programs are not the distribution's, so they come with neither a unit nor option files. Ubuntu's unit is of the type notify,
+# which these programs do not support.
 UNIT = """[Service]
 User=mysql
 RuntimeDirectory=mysqld
 ExecStart=%s
+ExecStartPost=/bin/sh -c 'until mysqladmin --no-defaults -S /run/mysqld/mysqld.sock ping >/dev/null 2>&1; do sleep 0.2; done'
 [Install]
 WantedBy=multi-user.target
 """ % mysql_servers.SERVER
@@ -44,17 +46,6 @@ def install_mysql(play, name):
         install -d -o mysql /var/log/mysql
         systemctl daemon-reload
         systemctl enable --now mysql""" % mysql_servers.template(""))
-    wait_until_it_answers(server)
-
-
-def wait_until_it_answers(server):
-    wait_for(lambda: server.sh("mysql -e 'select 1'", check=False).returncode == 0, 120, "MySQL answers", 0.2)
-
-
-def start_mysql(play, name):
-    """Ubuntu's unit is of the type notify, which these programs do not support."""
-    play.server[name].sh("systemctl enable --now mysql")
-    wait_until_it_answers(play.server[name])
 
 
 def copy_options(play, name):
@@ -70,7 +61,7 @@ def play(request, monkeypatch):
     monkeypatch.setattr(page, "PATIENCE", 180)
     monkeypatch.setattr(page, "FOLDED", [*page.FOLDED, (r" at \d+", "")])
     monkeypatch.setattr(page, "STAND_INS", {
-        **page.STAND_INS, "apt-get install -y mysql-server": install_mysql, "systemctl enable --now mysql": start_mysql,
+        **page.STAND_INS, "apt-get install -y mysql-server": install_mysql,
         "scp -rp /etc/mysql db2:/etc/": copy_options,
         "scp -p /etc/haven/key witness:/etc/haven/shop.key": database_tutorial.copy_key})
     with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
