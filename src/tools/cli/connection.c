@@ -98,6 +98,14 @@ enum cli_status cli_connection_reconnect(struct control_connection *c, const cha
         return CLI_NO_DAEMON;
 }
 
+bool cli_connection_reopen_if_unread(struct control_connection *c, const char *path, int error)
+{
+        if (error != -ECONNRESET)
+                return false;
+        connection_close(c);
+        return cli_connection_open(c, path, true) == CLI_OK;
+}
+
 enum cli_status cli_report_connection_error(int error, int timeout_s)
 {
         if (error == -EAGAIN)
@@ -177,6 +185,19 @@ static bool is_read_only_request(const json_t *request)
         return text_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
 
+/* Closes the connection. */
+static int send_and_receive(struct control_connection *c, json_t *request, int timeout_s, json_t **ret_answer)
+{
+        connection_set_timeout(c, timeout_s);
+        int error = connection_send(c, json_incref(request));
+
+        /* Read even after EPIPE, because havend may have sent its reason for closing. */
+        if (!error || error == -EPIPE)
+                error = connection_receive(c, ret_answer);
+        connection_close(c);
+        return error;
+}
+
 enum cli_status cli_exchange(const char *socket, json_t *request, int timeout_s, json_t **ret_answer)
 {
         struct control_connection c;
@@ -191,13 +212,11 @@ enum cli_status cli_exchange(const char *socket, json_t *request, int timeout_s,
                 json_decref(request);
                 return status;
         }
-        connection_set_timeout(&c, timeout_s);
         bool query = is_read_only_request(request);
-        int error = connection_send(&c, request);
-        if (!error || error == -EPIPE)
-                /* Read even after EPIPE, because havend may have sent its reason for closing. */
-                error = connection_receive(&c, &answer);
-        connection_close(&c);
+        int error = send_and_receive(&c, request, timeout_s, &answer);
+        if (query && cli_connection_reopen_if_unread(&c, socket, error))
+                error = send_and_receive(&c, request, timeout_s, &answer);
+        json_decref(request);
         /* Record for the --json result that the command may have changed something, unless havend has refused
          * it or has said that nothing changed. Even a command that got no response may have taken effect. */
         if (!query && !json_is_false(json_object_get(answer, "ok")) &&

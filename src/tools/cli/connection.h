@@ -12,6 +12,9 @@ enum cli_status cli_connection_open(struct control_connection *c, const char *so
  * Intended for commands that follow a stream of updates. On failure, prints a message on stderr and returns
  * CLI_NO_DAEMON. */
 enum cli_status cli_connection_reconnect(struct control_connection *c, const char *socket);
+/* Returns true if `error` shows that the request was never read, and a new connection is open. The socket of a
+ * crashed haven-core accepts connections until its newest child has executed its program. */
+bool cli_connection_reopen_if_unread(struct control_connection *c, const char *path, int error);
 
 /* Prints on stderr why havend has refused a request. Returns CLI_FAILED. */
 enum cli_status cli_report_refusal(const json_t *answer);

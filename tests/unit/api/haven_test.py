@@ -117,6 +117,25 @@ def test_a_socket_nobody_listens_on_is_no_daemon(tmp_path):
     assert haven("-s", "x" * 200, "status").returncode == 1
 
 
+@pytest.mark.parametrize("command", ["events", "status"])
+def test_a_query_that_a_crashed_core_has_not_read_goes_to_its_successor(tmp_path, command):
+    path = tmp_path / "s"
+    with socket.socket(socket.AF_UNIX) as former, socket.socket(socket.AF_UNIX) as successor:
+        former.bind(str(path))
+        former.listen()
+        with subprocess.Popen([HAVEN, "-s", path, command], stderr=subprocess.PIPE, text=True) as process:
+            assert select.select([former], [], [], 60)[0]
+            path.unlink()
+            successor.bind(str(path))
+            successor.listen()
+            former.close()
+            assert select.select([successor, process.stderr], [], [], 60)[0] == [successor], process.stderr.read()
+            with successor.accept()[0] as client:
+                assert json.loads(client.recv(1000))["command"] == command
+                client.sendall(b'{"ok": false, "error": "from the successor"}\n')
+            assert process.wait(timeout=60) == 1 and "from the successor" in process.stderr.read()
+
+
 def test_a_daemon_that_dies_before_it_answers_is_no_daemon(tmp_path):
     path = tmp_path / "s"
     server = socket.socket(socket.AF_UNIX)

@@ -36,6 +36,8 @@ struct event_reader {
         json_t *collected;
         size_t max_collected;   /* maximum number of events to keep in `collected` */
         json_int_t last_number; /* sequence number of the newest event received */
+        int requested_count;
+        bool has_repeated;
 };
 
 /* Prints the collected events, with a column for the node that recorded each. `silent` is an array of the
@@ -83,8 +85,20 @@ static void send_events_request(struct event_reader *r, bool follow, int count)
                 json_object_set_new(request, "all", json_true());
         else if (r->last_number)
                 json_object_set_new(request, "after", json_integer(r->last_number));
+        r->requested_count = count;
         /* Errors are ignored here, because the next read from the connection reports them. */
         connection_send(&r->connection, request);
+}
+
+static int timeout_s(const struct event_reader *r)
+{
+        return r->args->given[OPTION_ALL] ? ALL_NODES_TIMEOUT_S : CLI_QUERY_TIMEOUT_S;
+}
+
+static void limit_wait(struct event_reader *r)
+{
+        if (!r->args->given[OPTION_FOLLOW])
+                connection_set_timeout(&r->connection, timeout_s(r));
 }
 
 /* Waits for the next line from havend, and returns it as a new reference. On failure, prints the reason, sets
@@ -106,10 +120,13 @@ static json_t *receive_line(struct event_reader *r, enum cli_status *ret_status)
                         *ret_status = cli_connection_reconnect(&r->connection, r->args->socket);
                         if (*ret_status == CLI_OK)
                                 send_events_request(r, true, r->last_number ? EVENT_COUNT_MAX : 0);
+                } else if (!r->has_repeated && !r->last_number &&
+                           cli_connection_reopen_if_unread(&r->connection, r->args->socket, error)) {
+                        r->has_repeated = true;
+                        limit_wait(r);
+                        send_events_request(r, false, r->requested_count);
                 } else if (error) {
-                        *ret_status = cli_report_connection_error(error, r->args->given[OPTION_ALL]
-                                                                                 ? ALL_NODES_TIMEOUT_S
-                                                                                 : CLI_QUERY_TIMEOUT_S);
+                        *ret_status = cli_report_connection_error(error, timeout_s(r));
                 }
         }
         if (bad)
@@ -174,8 +191,7 @@ enum cli_status command_events(const struct command *command, const struct argum
         enum cli_status status = cli_connection_open(&r.connection, a->socket, false);
         if (status != CLI_OK)
                 return status;
-        if (!follow)
-                connection_set_timeout(&r.connection, all ? ALL_NODES_TIMEOUT_S : CLI_QUERY_TIMEOUT_S);
+        limit_wait(&r);
         r.max_collected = (size_t)n;
         r.collected = all || r.subject_filter ? json_array() : NULL;
         /* To filter by group or node, request as many events as possible and filter them in this process.
