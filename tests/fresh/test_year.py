@@ -7,7 +7,7 @@ from lab import Lab
 from shop import Pair
 from unmodified import Debian
 
-# Beside machines with their own kernel, pages become slow and upgrades long, and haven rightly reports that.
+# On a busy machine, slow pages and long upgrades cause alerts. The latter is in docs/known-faults.md.
 pytestmark = pytest.mark.timing
 
 
