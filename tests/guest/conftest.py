@@ -1,5 +1,7 @@
 """Fixtures of the guests' tests: `lab`, and `guest(name, ...)` which makes a guest in it, not booted. Whatever a test
-leaves running, and however it ends, is gone after it; the consoles of its guests are in the report of a failure."""
+leaves running, and however it ends, is gone after it; the report of a failure has its guests' consoles and havend's logs."""
+import contextlib
+
 import pytest
 
 from guest import Guest
@@ -13,6 +15,8 @@ def pytest_runtest_makereport(item, call):
     if report.when == "call" and report.failed:
         for guest in getattr(item, "guests", []):
             report.sections.append(("console of " + guest.name, guest.console()[-5000:]))
+            with contextlib.suppress(FileNotFoundError):
+                report.sections.append(("havend on " + guest.name, guest.text("havend.log")[-10000:]))
 
 
 @pytest.fixture
