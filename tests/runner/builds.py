@@ -30,6 +30,12 @@ def targets(build, tests=(), below=()):
             if target["id"] in needed or (target["build_by_default"] and name.startswith(below))]
 
 
+def generated_sources(build):
+    """Not all of them are default targets."""
+    names = (os.path.relpath(path, build) for target in introspect(build, "targets") for path in target["filename"])
+    return [name for name in names if name.startswith("src/") and name.endswith((".c", ".h", ".inc"))]
+
+
 def programs(build):
     """Everything that the lab runs or installs."""
     return targets(build, below=("bin/", "src/", "man/", "packaging/", "bench/", "tests/lab/"))

@@ -103,8 +103,7 @@ class Plan:
                              weight=CORES))
 
     def add_generated_sources(self, build):
-        generated = [name for name in builds.targets(build, below=("src/",)) if name.endswith((".c", ".h", ".inc"))]
-        self.builds.append(builds.ninja("build-generated", build, generated))
+        self.builds.append(builds.ninja("build-generated", build, builds.generated_sources(build)))
 
     def add_linters(self, *options):
         self.builds.append(builds.ninja("build-fuzzers", CLANG, builds.targets(CLANG, below=("tests/fuzz/",))))

@@ -8,7 +8,7 @@ import pytest
 
 TESTS = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TESTS))
-from runner import frozen  # noqa: E402
+from runner import builds, frozen  # noqa: E402
 from runner.jobs import TIMING, WAITING, Job  # noqa: E402
 from runner.keys import Keys  # noqa: E402
 from runner.plan import arrange  # noqa: E402
@@ -103,6 +103,14 @@ def test_checkout_of_a_commit_keeps_its_source_and_results_while_work_continues(
     assert times.endswith(": lab 2") and count == tested[:8] + ": 1 of 2 cases passed"
     with pytest.raises(LookupError, match="names no commit"):
         frozen.resolve("--all")
+
+
+def test_linters_get_generated_sources_that_are_no_default_targets():
+    Path("src").mkdir()
+    Path("meson.build").write_text("project('p')\nsubdir('src')\n")
+    Path("src/meson.build").write_text("custom_target(output: 'a.inc', command: 'true')\ncustom_target(output: 'a.o', command: 'true')\n")
+    subprocess.run(["meson", "setup", "build"], check=True)
+    assert builds.generated_sources("build") == ["src/a.inc"]
 
 
 def test_only_listed_skips_are_accepted():
