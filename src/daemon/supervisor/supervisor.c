@@ -15,7 +15,8 @@
 
 /* Polling interval while the groups' processes are being killed. SIGCHLD reports the exit of children, but
  * not of descendants that have not been reparented to the supervisor yet. */
-#define KILL_POLL_INTERVAL span_ms(10)
+#define KILL_POLL_INTERVAL  span_ms(10)
+#define HELPER_EXIT_TIMEOUT span_s(1)
 
 static void arm_timers(const struct supervisor *s, instant now)
 {
@@ -116,6 +117,27 @@ static void run_loop_iteration(struct supervisor *s)
                 supervisor_start_core(s, now);
 }
 
+/* The helpers exit shortly after haven-core, and have then been reparented to the supervisor. systemd would
+ * kill and report those that outlive it. */
+static void wait_for_helpers(const struct supervisor *s)
+{
+        instant deadline = instant_add(instant_now(), HELPER_EXIT_TIMEOUT);
+        struct signalfd_siginfo info;
+        pid_t pid;
+
+        while ((pid = waitpid(-1, NULL, WNOHANG)) != -1) {
+                if (pid > 0 || read(s->signals, &info, sizeof(info)) > 0)
+                        continue;
+                instant now = instant_now();
+                if (instant_reached(now, deadline)) {
+                        log_info("no longer waiting for the remaining child processes to exit");
+                        return;
+                }
+                (void)poll(&(struct pollfd){.fd = s->signals, .events = POLLIN}, 1,
+                           (int)span_to_ms(span_between(now, deadline)) + 1);
+        }
+}
+
 static void clean_up_on_exit(struct supervisor *s)
 {
         const char *root = s->shared->cgroup_root;
@@ -133,6 +155,7 @@ static void clean_up_on_exit(struct supervisor *s)
                                 root, strerror(-error));
         }
         supervisor_remove_lease_gate(s);
+        wait_for_helpers(s);
         lock_file_release(s);
         if (s->startup_complete)
                 log_info("stopped");

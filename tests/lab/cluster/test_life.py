@@ -1,11 +1,14 @@
 """Starting, leaving, coming back; and a wall clock that jumps."""
 import os
+import signal
 import struct
 
 import pytest
 
 from lab import now, tool, wait_for
 from lab.haven import OWN, group_text, havend_program
+
+GAVE_UP = "no longer waiting for the remaining child processes"
 
 
 @pytest.mark.timing
@@ -15,6 +18,7 @@ def test_a_node_that_is_told_to_end_hands_over_first(pair, prober):
     client.wait_answer("alpha")
     start = now()
     assert c["alpha"].stop() == 0
+    assert not c["alpha"].processes() and GAVE_UP not in c["alpha"].log()
     client.wait_answer("beta")
     end = c.wait_quiet(client, 0.5)
     assert client.outage(start, end) < 1, "as short as a planned move"
@@ -25,6 +29,15 @@ def test_a_node_that_is_told_to_end_hands_over_first(pair, prober):
                   "beta says that alpha has left", ["beta"])
     c["alpha"].start()
     c.wait_group("web", "alpha")
+
+
+def test_a_stop_waits_a_limited_time_for_a_helper(pair):
+    beta = pair()["beta"]
+    helper = beta.only(lambda: beta.machine.pids("haven-tcp"), "haven-tcp")
+    beta.machine.kill([helper], signal.SIGSTOP)
+    assert beta.stop() == 0
+    assert GAVE_UP in beta.log()
+    beta.thaw(helper)
 
 
 def test_the_standby_can_be_restarted(pair):
