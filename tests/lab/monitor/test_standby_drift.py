@@ -180,7 +180,7 @@ echo /etc/app >>info/app.list
 package framework 'Depends: parser'; package plugin 'Depends: app (= 1)'; package editor 'Depends: parser'
 package parser; package converter; package other; rm /usr/local/bin/other
 cp /usr/lib/*/libanl.so.1 /usr/local/lib/libapp.so.1.$HOSTNAME; ln -s libapp.so.1.$HOSTNAME /usr/local/lib/libapp.so.1
-cd /etc/app; printf 'include sites/*\nusers hash:/etc/users\n' >one/app.conf; touch -d yesterday /etc/users; touch /etc/users.db
+cd /etc/app; printf 'include sites/*\nusers hash:/etc/users\n' >one/app.conf; touch -d yesterday /etc/users{,.db}
 echo '* * * * * root /usr/local/bin/nightly' >/etc/cron.d/app; touch /usr/local/bin/nightly; systemctl enable --now cron
 """
 WORKERS = "[Service]\nExecStart=/bin/sh -c 'for i in `seq 20`; do sleep 3000 & done; LD_PRELOAD=/usr/local/lib/libapp.so.1 sleep 3000; :'\n"
