@@ -55,6 +55,7 @@ def check_way_back(site, before, lost=()):
     assert set(site.web1.sh(STATE).stdout.split()) ^ set(before.split()) == set()
 
 
+@pytest.mark.timing
 @pytest.mark.parametrize("application, kind", [
     pytest.param(WordPress, None, id="wordpress"), pytest.param(Notes, None, id="postgresql"), pytest.param(Redis, None, id="redis"),
     pytest.param(Notes, UserModeMachine, id="postgresql-with-a-volume"), pytest.param(Redis, UserModeMachine, id="redis-with-a-volume"),
