@@ -94,8 +94,9 @@ def test_questions_and_drill_at_a_terminal(debian):
     site = Redis(debian)
     refused = site.web1.sh("haven setup web2 --witness", check=False)
     assert refused.returncode == 1 and "--node-address" in refused.stderr
-    taken = site.web1.sh(pairing.COMMAND.replace("--own-address 192.168.0.1", "--own-address 192.168.0.9"), check=False)
-    assert taken.returncode == 1 and "already uses 192.168.0.9" in taken.stderr
+    router = site.lab.gateway("eth0")
+    taken = site.web1.sh(pairing.COMMAND.replace("--own-address 192.168.0.1", "--own-address " + router), check=False)
+    assert taken.returncode == 1 and "already uses " + router in taken.stderr
     site.web1.sh("haven setup --print | grep -q 'service redis-server'; test ! -e /etc/haven/haven.conf; test ! -e /var/lib/haven/setup")
 
     done = begin(site, "haven setup web2 --witness", ["192.168.0.2", pairing.OWN_ADDRESS, "192.168.0.9", "", "y", "y"]).finish()
