@@ -99,7 +99,7 @@ def test_leases_and_names_survive_a_power_cut(site):
         leases[name] = re.findall(r"fixed-address (\S+);", text)[-1]
 
     leases = {}
-    site.witness.sh("apt-get install -y bind9-dnsutils")
+    site.witness.sh("apt-get install -y bind9-dnsutils isc-dhcp-client")
     site.on_both(INSTALL_NET)
     site.web1.sh(CONFIGURE_NET)
     lease("before")

@@ -11,7 +11,7 @@ from lab.tools import ROOT
 sys.path.append(os.path.join(ROOT, "tests/guest"))
 from guest.rows import Rows  # noqa: E402
 
-AVAILABLE = ["bind9", "bind9-dnsutils", "isc-dhcp-server", "redis-server"]
+AVAILABLE = ["bind9", "bind9-dnsutils", "isc-dhcp-client", "isc-dhcp-server", "redis-server"]
 CONFIG = "/etc/haven/haven.conf"
 CLUSTER = """cluster shop { }
 node web1 { address = {192.168.0.1} }
