@@ -57,24 +57,26 @@ def test_a_package_may_stop_its_service_and_start_it_later(debian):
 
 
 def test_postfix_runs_again_as_soon_as_its_package_is_configured(debian):
-    """The package stops and starts only postfix.service, which is disabled."""
+    """Debian 12's package stops and starts only postfix.service, which is disabled. In Debian 13, that unit is the server, and the
+    package restarts it at the end."""
     def succeeds(command):
         return alpha.sh(command, check=False).returncode == 0
 
     def serves():
         return succeeds("read -t 5 greeting </dev/tcp/127.0.0.1/25")
 
+    unit = "postfix@-" if debian.release == "bookworm" else "postfix"
     alpha = debian.add("alpha", 1, list(SERVERS))
     alpha.sh("systemctl disable --now postfix; apt-get download postfix\n" + SLOW_PACKAGE)
-    alpha.write("/etc/haven/haven.conf", CONFIG[:CONFIG.index("service")] + "service postfix@- { } }\n")
+    alpha.write("/etc/haven/haven.conf", CONFIG[:CONFIG.index("service")] + "service %s { } }\n" % unit)
     alpha.sh("haven keygen; haven init; systemctl start havend")
-    wait_for(lambda: serves() and succeeds("systemctl is-active postfix@-"), 60, "Postfix runs", 1)
+    wait_for(lambda: serves() and succeeds("systemctl is-active " + unit), 60, "Postfix runs", 1)
     lasts(2)()
 
     alpha.sh("systemd-run -u upgrade -E DEBIAN_FRONTEND=noninteractive dpkg -i /root/postfix_*.deb /root/slow.deb")
     wait_for(lambda: succeeds("test -e /run/preinst"), 60, "Postfix is unpacked", 0.5)
     lasts(4)()
-    assert not serves()
+    assert serves() == (unit == "postfix")
     alpha.sh("rm /run/preinst")
     wait_for(lambda: succeeds("test -e /run/postinst"), 60, "Postfix is configured", 0.5)
     wait_for(serves, 15, "Postfix runs while dpkg does", 0.5)
