@@ -110,15 +110,20 @@ static void print_causes(const struct handover *h)
         }
 }
 
+static void watch_all_groups(struct service_watch *w, const struct config *c)
+{
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
+                struct watched_group *watched = &w->group[w->count++];
+                text_copy(watched->name, sizeof(watched->name), g->name);
+                watched->must_pass_checks = true;
+        }
+}
+
 bool handover_wait_for_service(const struct handover *h)
 {
         struct goal goal = {.type = GOAL_SERVICE, .settle = span_s(2), .patience = span_s(15)};
 
-        for (const struct config_group *g = h->plan->group; g < h->plan->group + h->plan->group_count; g++) {
-                struct watched_group *watched = &goal.watch.group[goal.watch.count++];
-                text_copy(watched->name, sizeof(watched->name), g->name);
-                watched->must_pass_checks = true;
-        }
+        watch_all_groups(&goal.watch, h->plan);
         if (wait_with_progress(h, &goal, get_start_limit(h->plan)) == GOAL_REACHED) {
                 printf("the services run under haven, and their checks pass\n");
                 return true;
@@ -142,7 +147,8 @@ static bool prevents_copying(const struct problem *p)
                (p->severity > SEVERITY_WARNING || problem_is(p, &problem_volume_failing));
 }
 
-/* Copying has no time limit. Anything else that prevents a failover gets COPY_PATIENCE. */
+/* Copying has no time limit, and the restart that completes a volume has the limits of its resources. Anything else that
+ * prevents a failover gets COPY_PATIENCE. */
 static enum goal_state evaluate_copies(struct goal *goal, const struct view *v)
 {
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
@@ -151,6 +157,8 @@ static enum goal_state evaluate_copies(struct goal *goal, const struct view *v)
         for (const struct problem *p = v->problem; p < v->problem + v->problem_count; p++)
                 if (is_copying(p))
                         return REPORT(goal, GOAL_PENDING, "%s", p->cause);
+        if (service_watch_evaluate(&goal->watch, v, goal->text) == SERVICE_PENDING)
+                return GOAL_PENDING;
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++)
                 for (const struct view_replica *r = g->replica; r < g->replica + g->replica_count; r++)
                         if (!r->counts && !r->asynchronous && !r->never_promoted)
@@ -171,5 +179,6 @@ void handover_wait_for_copies(const struct handover *h)
 {
         struct goal goal = {.evaluate = evaluate_copies, .settle = span_s(3), .patience = COPY_PATIENCE};
 
+        watch_all_groups(&goal.watch, h->plan);
         (void)wait_with_progress(h, &goal, SPAN_FOREVER);
 }
