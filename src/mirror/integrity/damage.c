@@ -455,8 +455,9 @@ bool damage_filter_must_delay_change(struct scan *l, const struct scan_target *t
         return true;
 }
 
-/* Handles a damaged file whose remaining names were all at or below the path `gone`. */
-static void check_removed_inode(struct scan *l, const char *gone, uint64_t inode)
+/* Handles a damaged file whose remaining names were all at or below the path `gone`. Returns true if that
+ * must be left to a later scan. */
+static bool check_removed_inode(struct scan *l, const char *gone, uint64_t inode)
 {
         char path[ITEM_PATH_SIZE];
         bool affected = false;
@@ -465,20 +466,27 @@ static void check_removed_inode(struct scan *l, const char *gone, uint64_t inode
                 if (item_path_join(c.dir, c.row.name, path) && path_is_within(path, gone))
                         affected = true;
                 else if (!c.row.missing)
-                        return;
-        if (affected && preserve_intact_version(l, inode, NULL) && !l->is_initial)
+                        return false;
+        if (!affected || !damage_get(inode, &(struct damaged_file){0}))
+                return false;
+        if (l->in_full_scan && !l->is_initial)
+                return true;
+        if (preserve_intact_version(l, inode, NULL) && !l->is_initial)
                 l->needs_new_timeline = true;
+        return false;
 }
 
-void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r)
+bool damage_filter_must_delay_deletion(struct scan *l, const char *dir, const struct manifest_row *r)
 {
         char path[ITEM_PATH_SIZE];
         struct damaged_file d = {0};
 
         if (!l->timeline || damage_count() == 0 || !item_path_join(dir, r->name, path))
-                return;
+                return false;
         if (r->item.type == ITEM_FILE)
-                check_removed_inode(l, path, r->inode);
+                return check_removed_inode(l, path, r->inode);
         while (r->item.type == ITEM_DIRECTORY && damage_next(d.inode, &d))
-                check_removed_inode(l, path, d.inode);
+                if (check_removed_inode(l, path, d.inode))
+                        return true;
+        return false;
 }

@@ -84,5 +84,6 @@ bool damage_filter_must_delay_change(struct scan *l, const struct scan_target *t
 /* Called when a scan finds that the entry `r` has disappeared. If that was the last known name of a damaged
  * file, the file may have been renamed and changed without the scan having read it yet. The replicas must
  * then keep their intact versions. The function therefore sets `l->needs_new_timeline`, which delays the
- * deletion until a new timeline begins. */
-void damage_filter_check_deletion(struct scan *l, const char *dir, const struct manifest_row *r);
+ * deletion until a new timeline begins. While a full scan can still find the new name, it returns true instead,
+ * and the deletion must wait. */
+bool damage_filter_must_delay_deletion(struct scan *l, const char *dir, const struct manifest_row *r);

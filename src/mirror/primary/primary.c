@@ -142,7 +142,7 @@ static void schedule_early_full_scan(struct mirror_primary *l)
         int64_t pause = SCAN_PAUSE_FACTOR * l->full_scan_duration_ms,
                 soon = mirror_now_ms() + (pause > minimum ? pause : minimum);
 
-        if (!l->in_full_scan && l->next_full_scan_ms > soon)
+        if (!l->scan.in_full_scan && l->next_full_scan_ms > soon)
                 l->next_full_scan_ms = soon;
 }
 
@@ -219,14 +219,14 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         upload_save_list(k);
         k->changes_since_ms = after;
         if (!l->skip_deferred && m->file_events && k->deferred == 0 && k->errors == 0 &&
-            !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->in_full_scan)
+            !k->rescan_paths.needs_full_scan && l->next_full_scan_ms != 0 && !l->scan.in_full_scan)
                 mark_vanished_files_resolved(l, before);
         if (l->next_full_scan_ms == 0)
                 manifest_set_number(m->manifest, "incomplete", true);
         if (k->version != before ||
             /* A full scan in progress may also have increased the version. Store it in that case too;
              * otherwise the entries with higher versions would be sent to the replicas repeatedly. */
-            l->in_full_scan)
+            l->scan.in_full_scan)
                 manifest_set_number(m->manifest, "version", k->version);
         /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo
          * mark_vanished_files_resolved(), because the moved files that this scan found are not recorded. */
@@ -241,7 +241,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
         if (k->errors > 0 || l->next_full_scan_ms == 0)
                 l->unscanned_ms = min_time(l->unscanned_ms, since);
         atomic_store(&m->scanned_ms, mirror_now_ms());
-        if (l->in_full_scan) {
+        if (l->scan.in_full_scan) {
                 k->deferred += put_off;
                 k->errors += errors;
         }
@@ -333,13 +333,13 @@ bool primary_scan_full(struct mirror_primary *l)
         read_events(l);
         l->next_full_scan_ms = INT64_MAX;
         l->scan.errors = l->scan.deferred = 0;
-        l->in_full_scan = true;
+        l->scan.in_full_scan = true;
         if (!m->file_events)
                 manifest_set_number(m->manifest, "incomplete", true);
         bool scanned = scan_full_tree(&l->scan, on_full_scan_yield, l);
         /* `next_full_scan_ms` is 0 if file events or the results of a scan were lost in the meantime. */
         bool whole = scanned && l->next_full_scan_ms != 0;
-        l->in_full_scan = l->scan.after_restart = false;
+        l->scan.in_full_scan = l->scan.after_restart = false;
         l->has_scanned |= scanned && l->scan.errors == 0;
         if (whole && !l->scan.lost_before_promotion)
                 l->scan.promoted_ns = 0;

@@ -52,7 +52,6 @@ struct mirror_primary {
         instant last_scan_end, burst_start;
         bool skip_deferred; /* the next scan leaves out the postponed paths in `scan.rescan_paths` */
         bool has_scanned;   /* a full scan has been completed */
-        bool in_full_scan;  /* a full scan is in progress */
         /* the manifest's list of lost file versions (CONTENT_MISSING) may have entries (mirror rule M9) */
         bool has_missing_content;
         bool serving; /* the first scan is complete, and replicas are being served */

@@ -152,9 +152,9 @@ static void record_deletion(struct scan *l, const char *dir, struct manifest_row
  * too. */
 static void handle_vanished_name(struct scan *l, const char *dir, struct manifest_row *r)
 {
-        if (r->missing)
-                damage_filter_check_deletion(l, dir, r);
-        if ((r->missing && !l->needs_new_timeline && !l->after_restart) || !l->timeline) {
+        bool is_gone = r->missing && !damage_filter_must_delay_deletion(l, dir, r);
+
+        if ((is_gone && !l->needs_new_timeline && !l->after_restart) || !l->timeline) {
                 record_deletion(l, dir, r);
                 return;
         }

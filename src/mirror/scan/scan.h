@@ -51,8 +51,9 @@ struct scan {
         /* This is the first scan since the node became primary. File content that the manifest lists but the
          * tree lacks is recorded as missing (mirror rule M9). */
         bool after_promotion;
-        bool has_waiters; /* the replicas or a request are waiting for this scan to end (mirror rule M8) */
-        bool is_initial;  /* the first scan of a timeline is running */
+        bool has_waiters;  /* the replicas or a request are waiting for this scan to end (mirror rule M8) */
+        bool is_initial;   /* the first scan of a timeline is running */
+        bool in_full_scan; /* the primary has begun a full scan, which may have yielded to this one */
         /* a change must not be offered to the replicas until a new timeline begins (see
          * integrity/damage.h) */
         bool needs_new_timeline;

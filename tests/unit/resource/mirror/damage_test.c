@@ -238,6 +238,26 @@ static void renaming_the_directory_of_a_damaged_file_quarantines_nothing(void **
         assert_false(is_aside(1, "one"));
 }
 
+static void a_slow_scan_finds_the_renamed_directory_of_a_damaged_file(void **state)
+{
+        (void)damage_on(0);
+        sh(0, "mv a new; sleep 0.05");
+        scan_slowly();
+        play_level(&p);
+        sh(1, "grep -q one new/x; test ! -e a");
+        assert_false(is_aside(1, "one"));
+}
+
+static void a_slow_scan_keeps_the_intact_copies_of_a_deleted_file(void **state)
+{
+        (void)damage_on(0);
+        sh(0, "rm -r a");
+        scan_slowly();
+        play_level(&p);
+        sh(1, "test ! -e a");
+        assert_true(is_aside(1, "one"));
+}
+
 static void renaming_a_damaged_file_quarantines_nothing(void **state)
 {
         (void)damage_on(0);
@@ -476,6 +496,8 @@ int main(int argc, char **argv)
                 CASE(deleting_a_damaged_file_keeps_the_intact_copies),
                 CASE(deleting_the_directory_of_a_damaged_file_keeps_the_intact_copies),
                 CASE(renaming_the_directory_of_a_damaged_file_quarantines_nothing),
+                CASE(a_slow_scan_finds_the_renamed_directory_of_a_damaged_file),
+                CASE(a_slow_scan_keeps_the_intact_copies_of_a_deleted_file),
                 CASE(renaming_a_damaged_file_quarantines_nothing),
                 CASE(restoring_a_damaged_file_quarantines_nothing),
                 CASE(a_primary_that_stops_publishes_the_write_to_a_damaged_file),

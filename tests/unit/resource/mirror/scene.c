@@ -65,7 +65,7 @@ int scene_begin(void **state)
         return 0;
 }
 
-static _Thread_local int clock_offset_s;
+static _Thread_local int clock_offset_s, clock_step_s;
 
 int real_clock_gettime(clockid_t clock, struct timespec *ret_time) __asm__("__real_clock_gettime");
 int advanced_clock_gettime(clockid_t clock, struct timespec *ret_time) __asm__("__wrap_clock_gettime");
@@ -74,6 +74,7 @@ int advanced_clock_gettime(clockid_t clock, struct timespec *ret_time)
 {
         int result = real_clock_gettime(clock, ret_time);
 
+        clock_offset_s += clock_step_s;
         ret_time->tv_sec += clock_offset_s;
         return result;
 }
@@ -83,6 +84,14 @@ void advance_clocks(int seconds)
         if (sizeof(long) < 8)
                 skip();
         clock_offset_s += seconds;
+}
+
+void scan_slowly(void)
+{
+        advance_clocks(0);
+        clock_step_s = 1;
+        (void)primary_scan_full(&p.node[0].lead);
+        clock_step_s = 0;
 }
 
 int scene_end(void **state)

@@ -27,6 +27,8 @@ void use_file_events(void);
 /* Advances the clocks of the calling thread until the end of the test. Skips the test on 32-bit machines, whose C
  * library can have another name for clock_gettime(). */
 void advance_clocks(int seconds);
+/* Runs a full scan on the primary that yields after each directory. Advances the clocks to that end. */
+void scan_slowly(void);
 
 int scene_begin(void **state);
 int scene_end(void **state);
