@@ -89,18 +89,32 @@ def test_three_commands_make_a_pair(debian, application, kind):
     assert outage <= own_restart + EXTRA_OUTAGE
 
 
+def slow_down_redis(machine):
+    machine.write("/etc/systemd/system/redis-server.service.d/slow.conf", "[Service]\nExecStartPre=+/bin/sleep 90\nTimeoutStartSec=180\n")
+    machine.sh("systemctl daemon-reload")
+
+
 def test_slow_restart_for_a_volume_sends_no_mail(debian):
     """The service takes longer to start than the set-up waits for a problem to clear."""
     site = Redis(debian, UserModeMachine)
     post = Post(site.lab, site.lab.add_machine("post", 25, site.lab.networks))
     post.start()
-    site.web1.write("/etc/systemd/system/redis-server.service.d/slow.conf", "[Service]\nExecStartPre=+/bin/sleep 90\n")
-    site.web1.sh("systemctl daemon-reload")
+    slow_down_redis(site.web1)
     plan = site.web1.sh("haven setup web2 --print " + pairing.ANSWERS + MAIL).stdout
     site.web1.write("plan.conf", plan.replace("service redis-server {", "service redis-server { start-timeout = 3m "))
     assert begin(site, "haven setup web2 --yes --config plan.conf").finish().returncode == 0
     wait_healthy(site.web1)
     assert site.lost(site.web1) == [] and post.mails() == []
+
+
+def test_set_up_fails_while_the_service_is_down(debian):
+    site = Redis(debian)
+    slow_down_redis(site.web1)
+    assert begin(site).finish().returncode == 0
+    site.web1.start("restart", "haven", "restart", "web", "redis-server")
+    wait_for(lambda: "service down" in site.web1.sh("haven health", check=False).stdout, PATIENCE, "health reports the outage", 0.5)
+    again = site.web1.sh("haven setup web2", check=False)
+    assert again.returncode == 1 and "do not work" in again.stderr
 
 
 def test_questions_and_drill_at_a_terminal(debian):

@@ -140,15 +140,19 @@ static const char *find_main_group(const struct config *c)
         return g->name;
 }
 
-static bool can_fail_over(const char *socket)
+/* Returns what the services lack, or NULL if they run and can fail over. */
+static const char *find_shortfall(const char *socket)
 {
         json_auto_t *answer = cli_request_quietly(socket, "status");
         auto_free struct view *v = answer ? cli_decode_status(answer) : NULL;
 
+        for (int i = 0; v && i < v->problem_count; i++)
+                if (v->problem[i].confirmed && v->problem[i].severity == SEVERITY_SERVICE_DOWN)
+                        return "the services do not work now";
+        bool can_fail_over = v;
         for (int i = 0; v && i < v->group_count; i++)
-                if (v->group[i].forecast.answer != SURVIVES_YES && !v->group[i].everywhere)
-                        return false;
-        return v;
+                can_fail_over &= v->group[i].forecast.answer == SURVIVES_YES || v->group[i].everywhere;
+        return can_fail_over ? NULL : "the services cannot fail over yet";
 }
 
 static enum cli_status conclude(const struct handover *h, bool offers_drill)
@@ -160,9 +164,9 @@ static enum cli_status conclude(const struct handover *h, bool offers_drill)
         printf("\n%s and %s are a pair, with the configuration " CLI_DEFAULT_CONFIG "\n",
                h->plan->node[h->self].name, h->plan->node[h->peer].name);
         (void)run_command(a, "health", NULL);
-        if (!can_fail_over(a->socket))
-                status = cli_fail(
-                        "the services cannot fail over yet; correct the problems that 'haven health' lists");
+        const char *shortfall = find_shortfall(a->socket);
+        if (shortfall)
+                status = cli_fail("%s; correct the problems that 'haven health' lists", shortfall);
         else if (a->given[OPTION_DRILL] ||
                  (offers_drill && !a->given[OPTION_YES] &&
                   tool_confirm("Test a failover now? It interrupts the clients twice.")))
