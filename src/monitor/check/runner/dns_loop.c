@@ -112,9 +112,9 @@ void dns_loop_arm_timer(struct dns_loop *l)
                                (uint64_t)at->tv_sec * 1000 + (uint64_t)at->tv_usec / 1000 + 1, 0);
 }
 
-void dns_loop_wake(struct dns_loop *l)
+void dns_loop_wake(struct dns_loop *l, span delay)
 {
-        uv_timer_start(&l->timer, on_timer, 0, 0);
+        uv_timer_start(&l->timer, on_timer, delay.us > 0 ? (uint64_t)span_to_ms(delay) + 1 : 0, 0);
 }
 
 void dns_loop_close(struct dns_loop *l, uv_close_cb on_closed, void *owner)

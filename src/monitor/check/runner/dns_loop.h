@@ -1,6 +1,8 @@
 /* Runs a c-ares channel on haven-checker's event loop, by polling its sockets and running its timer. */
 #pragma once
 
+#include "base/instant.h"
+
 #include <ares.h>
 #include <uv.h>
 
@@ -29,9 +31,9 @@ int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *opti
 /* Sets the timer for the next timeout of c-ares. Call this after starting queries, and from the
  * `on_processed` callback unless that closes the channel. */
 void dns_loop_arm_timer(struct dns_loop *l);
-/* Schedules a call of the `on_processed` callback from the event loop. Use this if a query has completed
- * immediately. */
-void dns_loop_wake(struct dns_loop *l);
+/* Schedules a call of the `on_processed` callback from the event loop, instead of the next timeout of c-ares.
+ * Use SPAN_ZERO if a query has completed immediately. */
+void dns_loop_wake(struct dns_loop *l, span delay);
 /* Closes the c-ares channel. The callbacks of pending queries run during this call, with ARES_EDESTRUCTION.
  * `l` may be freed in `on_closed`, which receives `owner` as the handle's data. */
 void dns_loop_close(struct dns_loop *l, uv_close_cb on_closed, void *owner);

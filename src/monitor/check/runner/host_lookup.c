@@ -108,7 +108,7 @@ static int start_lookup(uv_loop_t *loop, const char *host, sa_family_t family, s
         /* The lookup has finished at once, for example from /etc/hosts. `on_done` must not be called from
          * this function, so report the result from the event loop. */
         if (l->done)
-                dns_loop_wake(&l->ares);
+                dns_loop_wake(&l->ares, SPAN_ZERO);
         else
                 dns_loop_arm_timer(&l->ares);
         *ret_lookup = l;

@@ -1,6 +1,7 @@
-/* The `dns` check type of haven-checker, which sends one query to one name server. c-ares retransmits the
- * query if there is no response, and switches to TCP if the response is too long for UDP. Local files such as
- * /etc/hosts are not consulted. */
+/* The `dns` check type of haven-checker, which asks one name server. c-ares switches to TCP if the response
+ * is too long for UDP. Local files such as /etc/hosts are not consulted.
+ * If no response arrives, the probe sends further queries, and keeps waiting for the earlier ones. It does not
+ * let c-ares retransmit, because version 1.34 then discards a late response to the first query. */
 #include "base/handle.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/runner/dns_loop.h"
@@ -28,6 +29,8 @@ struct probe {
         bool closing; /* The probe is being freed, so callbacks from c-ares are ignored. */
         bool done;
         bool malformed; /* The server has sent a malformed datagram. */
+        int query_count;
+        instant next_query_at;
         struct probe_result result;
         probe_done_fn *on_done;
         void *user;
@@ -143,7 +146,7 @@ static void on_answer(void *user, int status, int timeouts, unsigned char *bytes
 {
         struct probe *p = user;
 
-        if (p->closing)
+        if (p->closing || p->done)
                 return;
         evaluate_query_result(p, status, timeouts, bytes, size);
         p->done = true;
@@ -218,6 +221,24 @@ static int set_server(struct probe *p)
 }
 #endif
 
+static void send_query_if_due(struct probe *p)
+{
+        const struct config_check *c = p->check;
+        instant now = instant_now();
+
+        if (p->query_count < QUERY_ATTEMPTS && instant_reached(now, p->next_query_at)) {
+                p->query_count++;
+                p->next_query_at = instant_add(now, span_us(config_check_time_limit(c).us / QUERY_ATTEMPTS));
+                send_query(p, c->dns.name, dns_type_number((enum dns_type)c->dns.type));
+        }
+        if (p->done) /* The query failed at once, but results must be reported from the event loop. */
+                dns_loop_wake(&p->ares, SPAN_ZERO);
+        else if (p->query_count < QUERY_ATTEMPTS)
+                dns_loop_wake(&p->ares, span_between(now, p->next_query_at));
+        else
+                dns_loop_arm_timer(&p->ares);
+}
+
 /* Ends the probe if it has a result, and otherwise waits for c-ares again. */
 static void on_resolver_processed(void *user)
 {
@@ -232,21 +253,24 @@ static void on_resolver_processed(void *user)
                 on_done(callback_user, &e);
                 return;
         }
-        dns_loop_arm_timer(&p->ares);
+        send_query_if_due(p);
 }
 
 static int open_resolver_channel(struct probe *p, uv_loop_t *loop)
 {
         const struct config_check *c = p->check;
         struct ares_options o = {.flags = ARES_FLAG_NOSEARCH | ARES_FLAG_NOALIASES | ARES_FLAG_NOCHECKRESP,
-                                 .tries = QUERY_ATTEMPTS,
-                                 .timeout = (int)span_to_ms(config_check_time_limit(c)) / QUERY_ATTEMPTS + 1,
+                                 .tries = 1,
+                                 .timeout = (int)span_to_ms(config_check_time_limit(c)) + 1,
                                  .lookups = (char *)"b"};
+        int mask = ARES_OPT_FLAGS | ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS | ARES_OPT_LOOKUPS;
         uint32_t source4;
-        int r = dns_loop_open(&p->ares, loop, &o,
-                              ARES_OPT_FLAGS | ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS | ARES_OPT_LOOKUPS,
-                              on_resolver_processed, p);
 
+#ifdef ARES_OPT_MAXTIMEOUTMS /* The default limit is 5 s. */
+        o.maxtimeout = o.timeout;
+        mask |= ARES_OPT_MAXTIMEOUTMS;
+#endif
+        int r = dns_loop_open(&p->ares, loop, &o, mask, on_resolver_processed, p);
         if (r != 0)
                 return r;
         if (CARES_DISCARDS_MALFORMED_REPLIES)
@@ -277,11 +301,8 @@ static int start_probe(void *shared, const struct probe_context *context, const 
                 dns_loop_close(&p->ares, loop_free_handle_data, p);
                 return r;
         }
-        send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));
-        if (p->done) /* The query failed at once, but results must be reported from the event loop. */
-                dns_loop_wake(&p->ares);
-        else
-                dns_loop_arm_timer(&p->ares);
+        p->next_query_at = INSTANT_LONG_AGO;
+        send_query_if_due(p);
         *ret_probe = p;
         return 0;
 }

@@ -263,6 +263,7 @@ def answer(question, code, records):
 
 def names(s):  # a name server: what it says depends on the first letter of the name
     other = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+    asked = set()
     while True:
         question, client = s.recvfrom(512)
         kind, = struct.unpack(">H", question[question.index(b"\0", 12) + 1:][:2])
@@ -273,6 +274,10 @@ def names(s):  # a name server: what it says depends on the first letter of the 
             s.sendto(good, client)
         elif first == "d":  # delayed
             threading.Timer(6, s.sendto, (good, client)).start()
+        elif first == "r":  # only a repeated query
+            if client in asked:
+                s.sendto(good, client)
+            asked.add(client)
         elif first == "t":  # two records
             s.sendto(answer(question, 0, [(kind, b"\5other"), (kind, b"\5hello")]), client)
         elif first == "n":

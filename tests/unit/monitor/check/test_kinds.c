@@ -267,6 +267,7 @@ static void test_dns_answers_are_evaluated(void **state)
                 {"good.example", DNS_MX, "10 MAIL.good.example.", REASON_OK},
                 {"good.example", DNS_TXT, "hello", REASON_OK},
                 {"good.example", DNS_SOA, "42", REASON_OK},
+                {"repeated.example", DNS_A, NULL, REASON_OK},
                 {"none.example", DNS_A, NULL, REASON_NAME_NOT_FOUND},
                 {"empty.example", DNS_A, NULL, REASON_NAME_NOT_FOUND},
                 {"failing.example", DNS_A, NULL, REASON_BAD_RESPONSE},
