@@ -189,6 +189,8 @@ def test_volume_is_emptied(debian):
     site = Redis(debian, UserModeMachine)
     web1, web2 = site.web1, site.web2
     assert "volume web" in make_pair(site)
+    web1.disconnect()  # Its first address is about to belong to web2.
+    web1.address["eth0"] = pairing.OWN_ADDRESS
 
     web2.sh("haven teardown --yes", timeout=pairing.PATIENCE)
     site.wait_served()
