@@ -95,14 +95,12 @@ def slow_down_redis(machine):
 
 
 def test_slow_restart_for_a_volume_sends_no_mail(debian):
-    """The service takes longer to start than the set-up waits for a problem to clear."""
+    """The service takes longer to start than the default start-timeout, and than the set-up waits for a problem to clear."""
     site = Redis(debian, UserModeMachine)
     post = Post(site.lab, site.lab.add_machine("post", 25, site.lab.networks))
     post.start()
     slow_down_redis(site.web1)
-    plan = site.web1.sh("haven setup web2 --print " + pairing.ANSWERS + MAIL).stdout
-    site.web1.write("plan.conf", plan.replace("service redis-server {", "service redis-server { start-timeout = 3m "))
-    assert begin(site, "haven setup web2 --yes --config plan.conf").finish().returncode == 0
+    assert begin(site, pairing.COMMAND + MAIL).finish().returncode == 0
     wait_healthy(site.web1)
     assert site.lost(site.web1) == [] and post.mails() == []
 
@@ -147,6 +145,17 @@ def test_proposal_names_a_default_page_and_a_local_database(debian):
     web1.sh("echo shop >/var/www/html/index.html; sed -i 's/^bind-address.*//' /etc/mysql/mariadb.conf.d/*; systemctl restart mariadb")
     proposal = web1.sh("haven setup --print").stdout
     assert "check http" in proposal and "--check" not in proposal and "only local connections" not in proposal
+
+
+def test_proposal_gives_a_slow_service_its_time(debian):
+    units = {"plain": ("", ""), "unlimited": ("TimeoutStartSec=infinity", ""), "limited": ("TimeoutStartSec=150", "3m"),
+             "patient": ("TimeoutStartSec=26h", "1h"), "slow": ("ExecStartPre=/bin/sleep 31", "2m")}
+    web1 = debian.add("web1", 111, available=AVAILABLE)
+    for name, (setting, _) in units.items():
+        web1.write("/etc/systemd/system/%s.service" % name, "[Service]\nExecStart=/bin/sleep infinity\n%s\n" % setting)
+    web1.sh("systemctl daemon-reload; systemctl start " + " ".join(units))
+    proposed = re.findall(r"service (\w+) { (?:start-timeout = (\w+) )?}", web1.sh("haven setup --print").stdout)
+    assert dict(proposed) == {name: timeout for name, (_, timeout) in units.items()}
 
 
 def test_mail_server_keeps_its_domain_and_aliases(debian):

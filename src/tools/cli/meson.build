@@ -30,7 +30,8 @@ haven_sources = join_file_sources + files(
   '../../database/mysql_family/directory.c')
 setup_sources = files(
   'setup/addresses.c', 'setup/checks.c', 'setup/command.c', 'setup/data.c', 'setup/handover.c', 'setup/jobs.c', 'setup/network.c',
-  'setup/projects.c', 'setup/proposal.c', 'setup/services.c', 'setup/switch.c', 'setup/waits.c', 'setup/writer.c')
+  'setup/projects.c', 'setup/proposal.c', 'setup/services.c', 'setup/start_time.c', 'setup/switch.c', 'setup/waits.c',
+  'setup/writer.c')
 commands += {'haven': {
   'sources': [haven_sources, setup_sources, revision_h],
   'c_args': release,

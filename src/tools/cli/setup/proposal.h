@@ -73,6 +73,10 @@ bool proposal_is_machine_unit(const json_t *unit);
 /* Returns the name without ".service". The result is valid until the next call. */
 const char *proposal_short_name(const char *unit);
 
+/* start_time.c */
+/* Returns the start-timeout for an entry of `units`, or zero if the default is enough. */
+span proposal_choose_start_timeout(const json_t *unit);
+
 /* data.c */
 /* Adds the configuration and the local software of an examined unit. */
 void proposal_add_unit_files(struct proposal *p, const char *unit);

@@ -18,7 +18,7 @@
 static const char properties[] =
         "--property=Id,LoadState,ActiveState,SubState,Type,Transient,DefaultDependencies,FragmentPath,ControlGroup,"
         "MainPID,Before,After,Requires,Wants,BindsTo,ConsistsOf,PartOf,Triggers,TriggeredBy,Listen,ExecStart,"
-        "ReadWritePaths";
+        "ReadWritePaths,TimeoutStartUSec,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic";
 
 /* Logins, time, logs, hardware, networks, updates, monitoring and container engines. Most other parts of the system are
  * recognized by their place in the boot. */

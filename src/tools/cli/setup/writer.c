@@ -160,6 +160,19 @@ static void write_project(const struct proposal *p, const char *name, FILE *to)
         write_line(to, "has running containers", "    compose %s { file = {%s} }", name, list);
 }
 
+static void write_service(const struct proposal *p, const char *unit, FILE *to)
+{
+        const char *reason = json_get_string(p->services, unit), *name = QUOTED(proposal_short_name(unit));
+        span timeout = proposal_choose_start_timeout(json_object_get(p->units, unit));
+        char text[SPAN_TEXT_SIZE];
+
+        if (timeout.us == 0)
+                write_line(to, reason, "    service %s { }", name);
+        else
+                write_line(to, PATH_FORMAT("%s, and can be slow to start", reason),
+                           "    service %s { start-timeout = %s }", name, span_format(timeout, text));
+}
+
 static void write_resources(const struct proposal *p, FILE *to)
 {
         if (has_volume_of_projects(p)) {
@@ -176,8 +189,7 @@ static void write_resources(const struct proposal *p, FILE *to)
         SET_FOREACH (p->projects, name)
                 write_project(p, name, to);
         SET_FOREACH (p->services, unit)
-                write_line(to, json_get_string(p->services, unit), "    service %s { }",
-                           QUOTED(proposal_short_name(unit)));
+                write_service(p, unit, to);
         SET_FOREACH (p->timers, unit)
                 write_line(to, json_get_string(p->timers, unit), "    service %s { optional = yes }",
                            QUOTED(unit));
