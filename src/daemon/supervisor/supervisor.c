@@ -130,7 +130,7 @@ static void wait_for_helpers(const struct supervisor *s)
                         continue;
                 instant now = instant_now();
                 if (instant_reached(now, deadline)) {
-                        log_info("no longer waiting for the remaining child processes to exit");
+                        log_info("havend is exiting, although some of its child processes are still running");
                         return;
                 }
                 (void)poll(&(struct pollfd){.fd = s->signals, .events = POLLIN}, 1,

@@ -8,7 +8,7 @@ import pytest
 from lab import now, tool, wait_for
 from lab.haven import OWN, group_text, havend_program
 
-GAVE_UP = "no longer waiting for the remaining child processes"
+GAVE_UP = "some of its child processes are still running"
 
 
 @pytest.mark.timing
