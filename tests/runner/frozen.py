@@ -1,5 +1,6 @@
 """Runs the tests of one commit in a checkout of its own, so that work on the tree does not outdate their results."""
 import collections
+import fcntl
 import os
 import subprocess
 
@@ -29,10 +30,14 @@ def check_out(commit):
     if not git("ls-tree", commit, "tests/runner/frozen.py"):
         raise LookupError("the test runner of commit %s has no option --commit" % commit[:8])
     path = os.path.abspath(os.path.join(DIRECTORY, commit[:12]))
-    git("init", "--quiet", path)
-    git("-C", path, "fetch", "--quiet", "--update-shallow", os.getcwd(), commit)
-    git("-C", path, "checkout", "--quiet", "--force", "--detach", commit)
-    git("-C", path, "clean", "--quiet", "--force", "-d")
+    os.makedirs(DIRECTORY, exist_ok=True)
+    # Git fails instead of waiting if another run is preparing the same checkout.
+    with open(os.path.join(DIRECTORY, "lock"), "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        git("init", "--quiet", path)
+        git("-C", path, "fetch", "--quiet", "--update-shallow", os.getcwd(), commit)
+        git("-C", path, "checkout", "--quiet", "--force", "--detach", commit)
+        git("-C", path, "clean", "--quiet", "--force", "-d")
     return path
 
 
