@@ -605,10 +605,6 @@ static int mirror_resource_init(struct resource *r)
         m->recovery_deadline = instant_add(instant_now(), span_s(RECOVERY_WAIT_S));
         m->all_received_at = m->switchover_accepted_at = INSTANT_LONG_AGO;
         r->ineligible = true; /* The node is ineligible until haven-mirror has scanned the files. */
-        /* A reload may have replaced an earlier resource that had lowered this node's preference. Start with
-         * the flag set, so that RESOURCE_EV_PREFERENCE_RESTORED is reported unless this replica really
-         * lags. */
-        r->less_preferred = true;
         const struct supervised_setup helper = {.loop = r->context->setup.loop,
                                                 .backoff = HELPER_RESTART_BACKOFF,
                                                 .on_socket = on_socket_readable,

@@ -1,5 +1,6 @@
 """A mirror that is added to a group starts from the files that the group has been using."""
 import os
+import re
 
 import pytest
 
@@ -66,6 +67,19 @@ def test_second_mirror_is_replicated_before_the_failback(cluster, first, second)
     s.haven(second, "reload")
     s.c.wait_group("site", "alpha", timeout=PATIENCE)
     check_files(s, in_use)
+
+
+def test_added_mirror_does_not_move_the_group(cluster):
+    """Until alpha is reloaded, it is eligible without the files. beta leads, and so reacts to its own reports at once."""
+    s, in_use = run_on_beta(cluster)
+    s.c.power_cut("alpha")
+    s.c.wait_status(lambda status: status["leader"] == "beta", "beta leads", names=["beta"])
+    s.c.power_on("alpha")
+    wait_for(lambda: "would fail over to alpha" in s.haven("beta", "status", check=False).stdout, PATIENCE, s.texts, 0.2)
+    earlier = len(s.c["beta"].log())
+    reload_with(s, with_mirror(s), ["beta", "alpha"])
+    check_files(s, in_use)
+    assert not re.search("group-moved|only if no other node can", s.c["beta"].log()[earlier:])
 
 
 def test_changed_path_starts_from_the_active_node(cluster):
