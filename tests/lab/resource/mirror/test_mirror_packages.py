@@ -12,12 +12,14 @@ from lab.health import wait_cause, wait_healthy
 pytestmark = [pytest.mark.memory, pytest.mark.skipif(not os.path.isdir("/etc/dpkg/dpkg.cfg.d"), reason="dpkg is not installed")]
 
 # The script waits while /run/hold exists. On a server, unlike in a container, systemd makes all mounts shared.
+# Each version has its own date. Packages record whole seconds, and new content with the old size and time, but another owner, is taken
+# for possible damage.
 PACKAGES = r"""mount --make-rshared /; mkdir -p /var/tmp/p/{DEBIAN,var/lib/app/cache}; cd /var/tmp
 printf '#!/bin/sh -e\ncd /var/lib/app; chown -R daemon .; rm -f upload; date +%%N | tee stamp cache/local; touch /run/configuring
 while test -e /run/hold; do sleep 0.1; done\n' >p/DEBIAN/postinst; chmod +x p/DEBIAN/postinst
 for version in 1 2; do
     printf 'Package: app\nVersion: %s\nArchitecture: all\n' $version >p/DEBIAN/control
-    echo $version >p/var/lib/app/README; dpkg-deb -b p app$version.deb
+    echo $version >p/var/lib/app/README; touch -d 202$version-01-01 p/var/lib/app/README; dpkg-deb -b p app$version.deb
 done
 dpkg -i app1.deb; rm /run/configuring /var/lib/app/stamp
 """
@@ -62,6 +64,7 @@ RPMS = r"""mkdir -p /etc/rpm; echo '%_dbpath /var/lib/rpm' >/etc/rpm/macros; exp
 for version in 1 2; do
     printf '%s\n' 'Name: app' "Version: $version" 'Release: 1' 'Summary: s' 'License: MIT' 'BuildArch: noarch' %description %install \
         'mkdir -p %{buildroot}/var/lib/app %{buildroot}/etc; echo %{version} | tee %{buildroot}/var/lib/app/README %{buildroot}/etc/app' \
+        'touch -d 202%{version}-01-01 %{buildroot}/var/lib/app/README' \
         %pre 'mkdir -p /var/lib/app; cd /var/lib/app; rm -f upload; chown -R daemon .' %files /var/lib/app/README /etc/app >app.spec
     rpmbuild -bb --define '_rpmfilename app%%{VERSION}.rpm' --define '_rpmdir /var/tmp' app.spec
 done
