@@ -80,7 +80,7 @@ The services of the machine are left out: those for logins, time, logs, hardware
 So are a local resolver, and a mail server that only relays beside another application. You can name any of them.
 
 A service gets a *start-timeout* if its last start took more than 30s, or if its unit's TimeoutStartSec= is finite and above systemd's
-default of 90s. The value is twice that time or the unit's limit, whichever is longer, and at most 1h.
+default of 90s. The value is such a limit or twice the duration of the last start, whichever is longer, rounded up to minutes and at most 1h.
 
 Each Compose project with running containers is included; see *haven-compose*(5). An argument can also name a project.
 
