@@ -195,6 +195,7 @@ void director_end_sync(struct ipvs_sync *s);
 void director_hand_connections_over(struct director *d);
 /* ipvs/backend.c */
 void director_restart_sync_daemons(struct director *d);
+void director_retry_sync_daemons(struct director *d); /* those whose last start or stop has failed */
 
 /* ipvs/persistence.c. The steps must be far enough apart for the kernel to drop the entries of a removed server. The
  * second function applies the current step to a standby's desired table. */

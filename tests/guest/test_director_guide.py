@@ -14,6 +14,8 @@ from lab.health import problems, wait_cleared, wait_problem
 
 ALL_ALIVE = {"downloads alive": 100, "sessions alive": 100}
 TRACKING_DELAY = 0.25  # A younger connection can be missed in a power cut; see haven-groups(5).
+ADD_SYNC = "ip link add sync link eth1 type macvlan\n"
+ENABLE_SYNC = "ip link set sync up; ip addr add 192.168.8.$([ $(hostname) = web1 ] && echo 1 || echo 2)/24 dev sync\n"
 VSFTPD = "listen=YES\nanonymous_enable=YES\nanon_root=/run/ftp\nsecure_chroot_dir=/run/empty\nseccomp_sandbox=NO\n"
 # One session for each source address. At each SIGUSR1, all of them fetch a file from the address that the server announces.
 FTP_CLIENT = """
@@ -163,8 +165,7 @@ def test_health_reports_faults_of_the_path_and_lost_connections_are_reset(keep):
 
 
 def test_synchronization_ignores_another_pair_and_resumes_on_a_new_interface(keep):
-    create = ("ip link add sync link eth1 type macvlan; ip link set sync up\n"
-              "ip addr add 192.168.8.$([ $(hostname) = web1 ] && echo 1 || echo 2)/24 dev sync\n")
+    create = ADD_SYNC + ENABLE_SYNC
     with Site(keep=keep) as site:
         web1, web2 = site.guests
         c = site.start_haven(guide_config().replace("sync-interface = eth1", "sync-interface = sync"), create, SLOW)
@@ -178,6 +179,27 @@ def test_synchronization_ignores_another_pair_and_resumes_on_a_new_interface(kee
         web2.run("ip link del sync\n" + create)
         wait_cleared(c, "director-not-synchronized")
         site.call("open", 5, 5)
+        wait_known(site, web2)
+
+
+def test_idle_connections_are_sent_when_a_new_interface_comes_up(keep):
+    """The kernel's daemon cannot start while the interface is down, and it sends a connection only when a packet arrives."""
+    with Site(keep=keep) as site:
+        web1, web2 = site.guests
+        c = site.start_haven(guide_config().replace("sync-interface = eth1", "sync-interface = sync"), ADD_SYNC + ENABLE_SYNC, SLOW)
+        c.wait_group("front", "web1")
+        site.wait_served("one", "two")
+        web1.run("ip link del sync\n" + ADD_SYNC)
+        wait_for(lambda: "cannot configure connection synchronization" in c["web1"].log(), 30, c["web1"].log)
+        site.call("open", 0, 5)
+        web1.run(ENABLE_SYNC)
+        wait_known(site, web2)
+        site.call("open", 0, 10)
+        wait_known(site, web2)
+
+        # This interface is replaced so quickly that the directors miss few of each other's messages.
+        web2.run("ip link del sync\n" + ADD_SYNC + ENABLE_SYNC)
+        site.call("open", 0, 15)
         wait_known(site, web2)
 
 

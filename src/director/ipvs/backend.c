@@ -114,10 +114,10 @@ static void director_set_sync_daemon(struct director *d, enum sync_role role, bo
         director_begin_sync(d);
         error = ipvs_read_sync_daemons(&d->ipvs.kernel, there);
         if (!error && run != there[role].running) {
-                if (run)
-                        set_sync_sysctls();
                 error = run ? ipvs_start_sync_daemon(&d->ipvs.kernel, role, &d->setup.sync)
                             : ipvs_stop_sync_daemon(&d->ipvs.kernel, role);
+                if (run && !error)
+                        set_sync_sysctls();
         }
         if (error && error != d->ipvs.sync_error[role])
                 log_warning(
@@ -133,6 +133,14 @@ void director_restart_sync_daemons(struct director *d)
         director_set_sync_daemon(d, SYNC_BACKUP, false);
         director_set_sync_daemon(d, SYNC_BACKUP, true);
         director_set_sync_daemon(d, SYNC_MASTER, d->active);
+}
+
+void director_retry_sync_daemons(struct director *d)
+{
+        if (d->ipvs.sync_error[SYNC_BACKUP])
+                director_set_sync_daemon(d, SYNC_BACKUP, true);
+        if (d->ipvs.sync_error[SYNC_MASTER])
+                director_set_sync_daemon(d, SYNC_MASTER, d->active);
 }
 
 /* The kernel drops the connections of a removed server, and ties none to a server that is added later. */

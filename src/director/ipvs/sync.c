@@ -41,6 +41,7 @@ struct ipvs_sync {
         struct lb_table table; /* belongs to the worker while it is busy */
         atomic_bool canceled;
         bool is_awaited;
+        bool was_interrupted;              /* A daemon of the kernel has not been running. */
         instant heard_until, active_until; /* when any other director, and an active one, count as silent */
         instant wait_until;
         instant switchover_until; /* A later wait belongs to another switchover. */
@@ -315,7 +316,22 @@ static void open_socket(struct ipvs_sync *s, const char *device)
                 s->fd = take_fd(&fd);
 }
 
-/* This socket and those of the kernel's daemons are bound to the index of the interface. */
+/* The kernel would never send an idle connection that was opened during the interruption. */
+static void replay_after_interruption(struct ipvs_sync *s)
+{
+        struct director *d = s->d;
+
+        if (d->ipvs.sync_error[d->active ? SYNC_MASTER : SYNC_BACKUP] || !s->was_interrupted)
+                return;
+        s->was_interrupted = false;
+        if (d->active)
+                begin_replay(s);
+        else
+                d->ipvs.parts = d->ipvs.has_connections = false;
+}
+
+/* This socket and those of the kernel's daemons are bound to the index of the interface. The sending daemon cannot start
+ * until the interface is up. */
 static void follow_interface(struct ipvs_sync *s)
 {
         unsigned ifindex = if_nametoindex(s->d->setup.sync.interface);
@@ -328,10 +344,16 @@ static void follow_interface(struct ipvs_sync *s)
                 cleanup_close(&s->fd);
                 s->fd = -1;
                 director_restart_sync_daemons(s->d);
+                s->was_interrupted = true;
         }
         s->ifindex = ifindex;
         if (!s->watch)
                 open_socket(s, s->d->setup.sync.interface);
+        if (s->d->ipvs.sync_error[SYNC_MASTER] || s->d->ipvs.sync_error[SYNC_BACKUP]) {
+                director_retry_sync_daemons(s->d);
+                s->was_interrupted = true;
+        }
+        replay_after_interruption(s);
 }
 
 static void on_timer(void *user)
@@ -345,7 +367,10 @@ static void on_timer(void *user)
                 director_step_forgetting(d);
                 s->switchover_until = INSTANT_LONG_AGO;
         }
-        send_beacon(s, d->active ? FROM_ACTIVE : can_use_replay(s) ? WANTS_REPLAY : 0);
+        if (!d->active)
+                send_beacon(s, can_use_replay(s) ? WANTS_REPLAY : 0);
+        else if (!d->ipvs.sync_error[SYNC_MASTER]) /* The standby reports the silence. */
+                send_beacon(s, FROM_ACTIVE);
         if (s->is_awaited && !must_wait(s)) {
                 s->is_awaited = false;
                 d->setup.on_event(d->setup.user, DIRECTOR_EV_MESSAGE,
