@@ -10,11 +10,18 @@ all: configure-release ## Build the programs in build/bin
 # Debian's loader and pkg-config search this directory. Without dpkg-dev, Meson would choose lib64.
 LIBDIR = $(addprefix --libdir=lib/,$(shell test -e /etc/debian_version && gcc -print-multiarch 2>/dev/null))
 
+# Meson adds ccache by itself only to the compiler that it chooses.
+CCACHE = $$(command -v ccache >/dev/null && echo ccache)
+SETUP = CC="$${CC:-$(CCACHE) $$(packaging/compiler)}" meson setup
+
+# $(call renew,DIRECTORY). Meson never changes the compiler of a directory, such as one that haven 0.5.0 configured for C17.
+renew = if grep -qse -std=gnu17 $1/build.ninja; then $(SETUP) --wipe $1; fi
+
 $(BUILD)/build.ninja:
-	meson setup $(BUILD) -Dtests=false $(LIBDIR)
+	$(SETUP) $(BUILD) -Dtests=false $(LIBDIR)
 
 # $(call configure,DIRECTORY,OPTIONS). The file test-options saves reconfiguring a directory that has these options.
-configure = if [ ! -e $1/build.ninja ]; then meson setup $1 $2; \
+configure = $(call renew,$1) && if [ ! -e $1/build.ninja ]; then $(SETUP) $1 $2; \
 	elif [ "$$(cat $1/test-options 2>/dev/null)" != "$2" ]; then ninja -C $1 build.ninja && meson configure $1 $2; fi && \
 	echo "$2" >$1/test-options && ninja -C $1 build.ninja
 
@@ -24,6 +31,7 @@ configure-tests:
 
 # Undoes configure-tests.
 configure-release: $(BUILD)/build.ninja
+	@$(call renew,$(BUILD))
 	@if [ -e $(BUILD)/test-options ]; then \
 		meson configure $(BUILD) -Dtests=false -Dwerror=false -Doptimization=2 -Ddebug=true && rm $(BUILD)/test-options; fi
 
@@ -90,9 +98,8 @@ rules: deps-check ## Remove each safety rule in turn, and show which test detect
 CLANG_OPTIONS = -Dwerror=true -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=0 -Dc_args=-gline-tables-only \
 	-Dc_link_args=-fuse-ld=lld
 
-# Meson adds ccache by itself only to the default compiler.
 configure-clang:
-	@export CC="$$(command -v ccache >/dev/null && echo ccache) clang"; $(call configure,$(BUILD)/clang,$(CLANG_OPTIONS))
+	@export CC="$(CCACHE) clang-22"; $(call configure,$(BUILD)/clang,$(CLANG_OPTIONS))
 
 clang: deps-lint ## Build with clang, sanitizers and fuzzers
 	$(MAKE) configure-clang
@@ -109,9 +116,10 @@ lint: clang ## Check the formatting and run the linters
 DEMO_BUILD = $(if $(wildcard $(BUILD)/build.ninja),$(BUILD),$(BUILD)/demo)
 
 $(BUILD)/demo/build.ninja:
-	meson setup $(BUILD)/demo -Dtests=false -Doptimization=0 -Ddebug=false
+	$(SETUP) $(BUILD)/demo -Dtests=false -Doptimization=0 -Ddebug=false
 
 demo: deps-demo $(DEMO_BUILD)/build.ninja ## Cut the power of a web server during ten thousand requests (as root)
+	@$(call renew,$(DEMO_BUILD))
 	ninja -C $(DEMO_BUILD) demo-programs lab-tools
 	HAVEN_BUILD=$(DEMO_BUILD) demo/run
 

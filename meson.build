@@ -2,12 +2,19 @@ project('haven', 'c',
         version: '0.6.0',
         license: 'GPL-2.0-or-later',
         meson_version: '>=0.63',
-        default_options: ['c_std=gnu17', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
+        # gnu2x is C23 with GNU extensions. Debian 12's Meson does not know the name gnu23.
+        default_options: ['c_std=gnu2x', 'warning_level=2', 'buildtype=debugoptimized', 'b_ndebug=false', 'b_pie=true'])
 
 cc = meson.get_compiler('c')
+if cc.version().version_compare(cc.get_id() == 'clang' ? '<22' : '<16')
+  error('haven requires GCC 16, Clang 22 or a later version, but the compiler is @0@ @1@. '.format(cc.get_id(), cc.version()) +
+        'Install one, for example with "make deps", and remove the build directory. The variable CC selects a compiler.')
+endif
 hardening = ['-D_GNU_SOURCE', '-fstack-protector-strong', '-fstack-clash-protection',
              '-fcf-protection', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wpointer-arith',
              '-Wvla', '-Wformat=2', '-Wno-unused-parameter', '-Wno-missing-field-initializers']
+# Otherwise, GCC's {0} clears only the first member of a union. Clang clears all of it.
+hardening += '-fzero-init-padding-bits=all'
 if get_option('b_sanitize') != 'none'
   # Fortified calls would hide errors from the sanitizers.
   hardening += ['-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=0']

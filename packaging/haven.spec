@@ -14,6 +14,7 @@ Source0:        haven-%{version}.tar.gz
 
 BuildRequires:  clang
 BuildRequires:  gcc
+BuildRequires:  (gcc >= 16 or clang >= 22)
 BuildRequires:  glibc-static
 BuildRequires:  meson >= 0.63
 BuildRequires:  pkgconfig(expat)
@@ -101,6 +102,8 @@ This package contains the files needed to build programs that use the library.
 
 %build
 %set_build_flags
+# The macro above sets CC to gcc, whatever its version.
+export CC="$(CC= packaging/compiler)"
 meson setup rpm-build --buildtype=plain --auto-features=enabled -Dtests=false \
     --prefix=%{_prefix} --sbindir=%{_sbindir} --libdir=%{_libdir} --libexecdir=%{_libexecdir} \
     -Dsystemd-units=%{_unitdir}

@@ -32,10 +32,10 @@ def entries(directory):
 
 
 def builder(release):
-    """A root with the Build-Depends of debian/control."""
+    """A root with the Build-Depends of debian/control, and with clang for earlier releases."""
     with open(ROOT + "/debian/control", encoding="utf-8") as f:
         wanted = re.search(r"(?ms)^Build-Depends:(.*?)^\S", f.read()).group(1).replace("debhelper-compat", "debhelper")
-    packages = ["build-essential", "ccache", *(each.split()[0] for each in wanted.split(","))]
+    packages = sorted({"build-essential", "ccache", "clang", *(each.split()[0] for each in wanted.split(","))})
     return cache.cached("builder-" + release, packages, lambda directory: bootstrap(directory, release, packages))
 
 

@@ -25,9 +25,18 @@ def why_not():
 
 def mirror():
     """A list with the Debian mirror that this machine uses. If it is empty, mmdebstrap takes its default."""
+    return host_sources("", "/debian")
+
+
+def security_mirror(release):
+    """A list with the source of security updates, which Debian's installer enables. Debian 12 has Clang 22 only there."""
+    return ["deb %s %s-security main" % (uri, release) for uri in host_sources("-security", "/debian-security") if mirror()]
+
+
+def host_sources(suffix, ending):
     targets = run("apt-get", "indextargets", "--no-release-info", "--format", "$(RELEASE) $(REPO_URI)").splitlines()
     return [uri for release, uri in map(str.split, targets)
-            if release == HOST.get("VERSION_CODENAME") and uri.startswith("http") and uri.rstrip("/").endswith("/debian")][:1]
+            if release == HOST.get("VERSION_CODENAME", "") + suffix and uri.startswith("http") and uri.rstrip("/").endswith(ending)][:1]
 
 
 def make_root(lab, packages, *hooks):
@@ -49,7 +58,7 @@ def bootstrap(directory, release, packages, hooks=(), options=()):
         command = ["mmdebstrap", "--variant=minbase", "--format=directory", "--include=" + ",".join(packages),
                    "--aptopt=" + own.name, "--dpkgopt=force-unsafe-io", "--essential-hook=" + quiet, *options]
         command += ["--customize-hook=" + hook for hook in (*hooks, 'rm "$1/usr/sbin/policy-rc.d"')]
-        run(*IDLE, "unshare", "--mount", *command, release, directory, *mirror())
+        run(*IDLE, "unshare", "--mount", *command, release, directory, *mirror(), *security_mirror(release))
     with open(directory + "/etc/hosts", "w", encoding="utf-8") as f:
         f.write("127.0.0.1 localhost\n::1 localhost ip6-localhost\n")
 

@@ -6,8 +6,8 @@ import pytest
 from lab.tools import ROOT, build, run
 from root import CLONE, make_root, typed
 
-TOOLS = ["ccache", "clang", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "git", "iproute2", "iputils-arping",
-         "iputils-ping", "m4", "make", "mkdocs", "nftables", "openssl", "procps", "rsync", "scdoc"]
+TOOLS = ["ccache", "clang-22", "meson", "ninja-build", "python3-pytest", "ca-certificates", "e2fsprogs", "git", "iproute2",
+         "iputils-arping", "iputils-ping", "m4", "make", "mkdocs", "nftables", "openssl", "procps", "rsync", "scdoc"]
 ARCHITECTURES = {"arm64": ["gcc-aarch64-linux-gnu", "qemu-user"], "i386": ["gcc-i686-linux-gnu"]}
 
 # The tests start other programs of the build, so the kernel must hand those to qemu. The registration is private to a user

@@ -56,7 +56,7 @@ def test_all_that_the_tests_call_is_on_the_list(lab, installed):
         assert done.returncode == 0, (done.stdout + done.stderr)[-8000:]
         return done.stdout
 
-    said("meson", "setup", "/tmp/build", CLONE, "--auto-features=enabled", timeout=600)
+    said("CC=clang-22", "meson", "setup", "/tmp/build", CLONE, "--auto-features=enabled", timeout=600)
     said("ninja", "-C", CLONE + "/build", "lab-tools", timeout=600)
     kinds = said(CLONE + "/tests/lab/run", CLONE + "/tests/lab/monitor/test_kinds.py", timeout=1200)
     assert " skipped" not in kinds, kinds[-2000:]

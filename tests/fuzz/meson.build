@@ -1,4 +1,4 @@
-# meson setup -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false with CC=clang; then fuzz-NAME CORPUS
+# meson setup -Dfuzz=true -Db_sanitize=address,undefined -Db_lundef=false with CC=clang-22; then fuzz-NAME CORPUS
 if get_option('fuzz')
   checks_read = declare_dependency(sources: '../../src/monitor/check/types/dns_answer.c', dependencies: [monitor, cc.find_library('resolv')])
   http_read = declare_dependency(sources: ['../../src/monitor/check/types/http/response_parser.c', '../../src/monitor/check/types/http/url.c'], dependencies: monitor)

@@ -164,7 +164,7 @@ static size_t ask_ip6(uint8_t *frame, const struct machine *to)
                 struct udphdr udp;
                 char text[2];
         } udp = {.udp = {.uh_sport = htons(OUR_PORT), .uh_dport = htons(port), .uh_ulen = htons(sizeof(udp))},
-                 .text = "1 "};
+                 .text = {'1', ' '}};
 
         return put_ip6(frame, to, IPPROTO_UDP, &udp, sizeof(udp), offsetof(struct udphdr, uh_sum));
 }

@@ -15,7 +15,7 @@ def test_report_of_an_unprivileged_process_survives_a_power_cut(monkeypatch, rep
     monkeypatch.setattr(sanitizer, "is_sanitized", lambda: True)
     with pytest.raises(AssertionError, match="(?s)sanitizer report on alpha.*" + report), Lab() as lab:
         alpha = lab.add_node("alpha")
-        run("clang", "-fsanitize=address,undefined", ROOT + "/tests/lab/sanitizer.c", "-xc", "-", "-o", alpha.path("/run/faulty"),
+        run("clang-22", "-fsanitize=address,undefined", ROOT + "/tests/lab/sanitizer.c", "-xc", "-", "-o", alpha.path("/run/faulty"),
             input="#include <stdlib.h>\nint main(int argc, char **argv) { %s }" % FAULTS[report])
         alpha.run("setpriv", "--reuid=nobody", "--clear-groups", "env", "-i", "/run/faulty", check=False)
         lab.power_cut(alpha)

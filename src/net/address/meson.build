@@ -1,6 +1,6 @@
 # The eBPF programs of the lease filter are embedded in haven-core. They use only UAPI headers and contain no build path, so that
 # packages are reproducible.
-clang = find_program('clang')
+clang = find_program('clang-22', 'clang')
 # Debian keeps asm/*.h in a directory per architecture, which clang does not search for this target. Ask the C compiler.
 asm_include = run_command('sh', '-c', '"$@" -M -include asm/types.h -xc /dev/null | grep -o "[^ ]*/asm/types.h"', 'sh', cc.cmd_array(),
                           check: true).stdout().split('/asm/types.h')[0]

@@ -292,8 +292,9 @@ def build_with_release(directory, end, code):
     """Builds a program from the release's libraries, its source file with this end of a path, and `code`. Returns its path."""
     source = pathlib.Path(json.loads(pathlib.Path(build(), "meson-info/meson-info.json").read_bytes())["directories"]["source"])
     libraries = "-Wl,--start-group", *glob.glob(build() + "/src/**/*.a", recursive=True), "-Wl,--end-group", "-ljansson", "-lsodium"
-    run("cc", "-xc", "-", "-xnone", "-D_GNU_SOURCE", "-I", str(source / "src"), "-include", str(next(source.glob("src/**/" + end))),
-        "-o", str(directory / "program"), *libraries, input=code)
+    compiler = json.loads(pathlib.Path(build(), "meson-info/intro-compilers.json").read_bytes())["host"]["c"]["exelist"]
+    run(*compiler, "-std=gnu2x", "-xc", "-", "-xnone", "-D_GNU_SOURCE", "-I", str(source / "src"),
+        "-include", str(next(source.glob("src/**/" + end))), "-o", str(directory / "program"), *libraries, input=code)
     return str(directory / "program")
 
 

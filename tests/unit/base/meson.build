@@ -6,6 +6,7 @@ test('code-changes', pytest, args: ['-q', '-p', 'no:cacheprovider', files('code_
 test('base-redact', executable('test-base-redact', 'redact_test.c', dependencies: [base, cmocka]))
 test('base-boot-id', executable('test-base-boot-id', 'boot_id_test.c', dependencies: [base, cmocka]))
 test('base-clock', executable('test-base-clock', 'clock_test.c', dependencies: [base, cmocka]))
+test('base-initializers', executable('test-base-initializers', 'initializers_test.c', dependencies: cmocka))
 test('base-io', executable('test-base-io', 'io_test.c', dependencies: [base, cmocka]))
 test('base-json', executable('test-base-json', 'json_test.c', dependencies: [base, jansson, cmocka]))
 test('base-handle', executable('test-base-handle', 'handle_test.c', dependencies: [base, uv, cmocka]))

@@ -13,7 +13,7 @@
 /* The first bytes of a request for the replication lag, without a terminating NUL. Replication connections
  * arrive on the same port and begin with different magic bytes of the same length
  * (mirror/net/channel.c), so haven-mirror can tell the two apart. */
-static const uint8_t magic[16] = "haven mirror ?\r\n";
+[[gnu::nonstring]] static const uint8_t magic[16] = "haven mirror ?\r\n";
 
 static const char *const role_names[LAG_ROLE_COUNT] = {[LAG_PRIMARY] = "owner",
                                                        [LAG_REPLICA] = "copy",

@@ -60,10 +60,13 @@ def test_no_source_file_quotes_a_list_of_codes():
 
 
 def test_entry_without_a_column_does_not_compile(tmp_path):
+    compiler = subprocess.check_output([ROOT / "packaging/compiler"], text=True).split()
+
     def compiles(columns):
         entry = 'PROBLEM(problem_new, "new", %s, .delay_s = 1, .remedy = "")\n' % ", ".join(columns)
         (tmp_path / "base/problem/problems.def").write_text(entry)
-        command = ["cc", "-fsyntax-only", "-D_GNU_SOURCE", "-I", tmp_path, "-I", ROOT / "src", ROOT / "src/base/problem/type.c"]
+        command = [*compiler, "-std=gnu23", "-fsyntax-only", "-D_GNU_SOURCE", "-I", tmp_path, "-I", ROOT / "src",
+                   ROOT / "src/base/problem/type.c"]
         return subprocess.run(command, capture_output=True).returncode == 0
 
     (tmp_path / "base/problem").mkdir(parents=True)

@@ -102,15 +102,15 @@ static void assert_server_saved(const char *saved, const struct virtual_service 
                                 const struct real_server *r)
 {
         char words[100], line[300], endpoint[SERVER_TEXT_SIZE], tunnel[60] = "";
-        const char checksum[][12] = {"--tun-nocsum", "--tun-csum"};
+        const char *const checksum[] = {"--tun-nocsum", "--tun-csum"};
 
         if (r->forward == FORWARD_TUNNEL && r->tunnel == TUNNEL_IPIP)
                 snprintf(tunnel, sizeof(tunnel), " --tun-type ipip");
         else if (r->forward == FORWARD_TUNNEL && r->tunnel == TUNNEL_GUE)
-                snprintf(tunnel, sizeof(tunnel), " --tun-type gue --tun-port %u %.12s", r->tunnel_port,
+                snprintf(tunnel, sizeof(tunnel), " --tun-type gue --tun-port %u %s", r->tunnel_port,
                          checksum[r->checksum]);
         else if (r->forward == FORWARD_TUNNEL)
-                snprintf(tunnel, sizeof(tunnel), " --tun-type gre %.12s", checksum[r->checksum]);
+                snprintf(tunnel, sizeof(tunnel), " --tun-type gre %s", checksum[r->checksum]);
         snprintf(line, sizeof(line), "-a %s -r %s -%c -w %u%s", service_words(s, words),
                  lb_endpoint_format(&r->ip, r->port, endpoint), "mgi"[r->forward], r -> weight, tunnel);
         assert_line(saved, line);
