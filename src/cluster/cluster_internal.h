@@ -20,6 +20,7 @@ static inline bool is_self(const struct cluster *c, uint8_t node)
 /* Returns the mask that contains only `node`. The mask is empty for NODE_NONE. */
 static inline uint64_t node_bit(uint8_t node)
 {
+        /* NOLINTNEXTLINE(clang-analyzer-core.BitwiseShift): it assumes that a uint8_t can be negative. */
         return node == NODE_NONE ? 0 : 1ULL << node;
 }
 /* Returns the group's entry in the newest replicated state, or NULL if it has none. */

@@ -30,7 +30,7 @@ struct scan {
 
 static bool read_dump(int fd, mnl_cb_t on_message, struct scan *scan)
 {
-        _Alignas(struct nlmsghdr) char buffer[DUMP_BUFFER_SIZE];
+        alignas(struct nlmsghdr) char buffer[DUMP_BUFFER_SIZE];
         int result = MNL_CB_OK;
 
         while (result == MNL_CB_OK) {
@@ -185,7 +185,7 @@ static bool scan_ipvs(struct scan *scan)
                                     SCAN_FORWARDED |
                                             (strcmp(state, "ESTABLISHED") == 0 ? SCAN_OBSERVABLE : 0));
         }
-        return !ferror(file);
+        return !ferror(file); /* NOLINT(clang-analyzer-unix.Stream): auto_fclose closes it. */
 }
 
 bool scan_connections(scan_fn *on_connection, void *user)

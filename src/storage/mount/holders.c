@@ -19,7 +19,6 @@
 #include <linux/un.h>
 #include <sched.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -321,6 +320,7 @@ static int enter_and_unmount(const void *user)
 
         if (setns(mounts->namespace, CLONE_NEWNS) == -1 || fchdir(mounts->root) == -1 || chroot(".") == -1)
                 return errno;
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Chroot): the working directory is the new root already. */
         return -subtree_unmount_one(mounts->subtree, failed);
 }
 

@@ -16,6 +16,7 @@
 #include "resource/agent/helper.h"
 #include "storage/nfs/nfs.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -134,6 +135,7 @@ static int exec_ganesha(const void *user)
         nfs_enter_namespaces(s);
         FILE *f = fopen(GANESHA_CONFIG_PATH, "we");
         nfs_exit_on_error(f ? 0 : -1, "cannot write the ganesha configuration");
+        assert(f);
         nfs_write_server_settings(s, f);
         int error = nfs_write_exports(s, f);
         errno = -error;

@@ -11,6 +11,7 @@
 #include "state/paths.h"
 #include "tools/cli/tools.h"
 
+#include <assert.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -348,6 +349,7 @@ static void add_in_order(struct proposal *p, json_t *remaining)
                         if (!next ||
                             count_obstacles(p, unit, remaining) < count_obstacles(p, next, remaining))
                                 next = unit;
+                assert(next);
                 if (!add_database(p, next)) {
                         const json_t *socket = get_trigger(p, json_object_get(p->units, next), ".socket");
                         if (socket)

@@ -118,7 +118,7 @@ static void parse_primitive(struct crm_parser *c, const char *name)
                                          "class",
                                          first ? arena_strndup(a, agent, (size_t)(first - agent)) : "ocf",
                                          "provider",
-                                         first != last
+                                         first && first != last
                                                  ? arena_strndup(a, first + 1, (size_t)(last - first - 1))
                                          : first ? ""
                                                  : "heartbeat",
