@@ -5,7 +5,6 @@
  * moment. Six system calls a look, and those that waiting takes. An answer is whatever comes first. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

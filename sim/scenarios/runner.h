@@ -3,7 +3,6 @@
  * heartbeat interval. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdio.h>
 
 void scenarios_list(FILE *out);

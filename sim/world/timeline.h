@@ -2,7 +2,6 @@
  * timelines. Each promotion starts a new timeline, which forks from its parent at some write. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* A replication position: a timeline, and the number of writes from the beginning of the history. */

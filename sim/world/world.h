@@ -21,7 +21,6 @@
 #include "cluster/cluster.h"
 #include "cluster/placement/obstacles.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

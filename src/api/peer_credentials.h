@@ -2,7 +2,6 @@
  * SO_PEERCRED). The control socket uses them for access control. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

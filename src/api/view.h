@@ -10,7 +10,6 @@
 #include "base/system/protection.h"
 #include "config/config.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Buffer size for a machine-readable reason code: a name from cluster/reason_code.h, or "". */

@@ -2,7 +2,6 @@
  * move the elements. If memory runs out, the array and its counters stay unchanged. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Makes room for `needed` elements, and at least doubles `capacity` if the array must grow. Returns false if

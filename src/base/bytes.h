@@ -4,7 +4,6 @@
  * record and check `failed` once at the end. No function allocates memory. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

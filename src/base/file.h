@@ -1,7 +1,6 @@
 /* Reads, writes and replaces small files. These functions block on disk I/O. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <sys/types.h>

@@ -6,7 +6,6 @@
  * for display, never for a decision. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

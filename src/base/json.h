@@ -5,7 +5,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Returns the string member `key`, or "" if it is missing. The string belongs to `object`. */
 const char *json_get_string(const json_t *object, const char *key);

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <stdarg.h>
-#include <stdbool.h>
 
 enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_DEBUG };
 

@@ -1,14 +1,15 @@
 /* Parses numbers, and compares strings with prefixes, suffixes and lists. */
 #include "base/parse.h"
 
+#include <stdckdint.h>
+
 /* strtoull() is not used, because it accepts spaces and signs. */
 bool number_parse(const char *text, uint64_t minimum, uint64_t maximum, uint64_t *ret_number)
 {
         uint64_t n = 0;
 
         do {
-                if (*text < '0' || *text > '9' || __builtin_mul_overflow(n, 10, &n) ||
-                    __builtin_add_overflow(n, *text - '0', &n))
+                if (*text < '0' || *text > '9' || ckd_mul(&n, n, 10) || ckd_add(&n, n, *text - '0'))
                         return false;
         } while (*++text);
         if (n < minimum || n > maximum)

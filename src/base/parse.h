@@ -1,7 +1,6 @@
 /* Recognizes numbers, prefixes, listed words and byte-order marks in text. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

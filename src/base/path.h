@@ -2,7 +2,6 @@
 #pragma once
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* Formats a path that is valid until the end of the enclosing block, as in unlink(PATH_FORMAT("%s/pid", dir)).
  * A truncated result is still too long for the kernel, so it cannot name another file. */

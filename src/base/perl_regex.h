@@ -2,7 +2,6 @@
  * that one expression cannot stall the checker. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The prefix that marks a check's `expect` setting as a Perl expression. Without the prefix, the setting is a

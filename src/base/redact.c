@@ -59,7 +59,7 @@ char *redact_secrets(char *text)
         const char *from = text, *end = text + strlen(text);
         char *to = text;
 
-        _Static_assert(sizeof(REDACT_PLACEHOLDER) <= REDACT_LENGTH_MIN, "the text never grows");
+        static_assert(sizeof(REDACT_PLACEHOLDER) <= REDACT_LENGTH_MIN, "the text never grows");
         pthread_mutex_lock(&lock);
         while (from < end) {
                 size_t n = match_secret(from, (size_t)(end - from));

@@ -5,7 +5,6 @@
  * text_format() keep it valid, because they truncate only between characters. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -32,7 +32,6 @@
 #include "cluster/timing/timing.h"
 #include "cluster/wait.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,8 +4,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
-
 enum stop_failure_action { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };
 
 /* The reaction to a failed resource. Only ON_FAILURE_RESTART restarts the resource on the same node. */

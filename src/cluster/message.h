@@ -10,7 +10,6 @@
 #include "cluster/document.h"
 #include "cluster/timing/delay_stats.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define NODE_NONE 0xff

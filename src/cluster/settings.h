@@ -8,7 +8,6 @@
 #include "cluster/group_policy.h"
 #include "cluster/timing/timing.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CLUSTER_NODES_MAX  DOCUMENT_NODES_MAX

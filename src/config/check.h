@@ -5,7 +5,6 @@
 #include "base/instant.h"
 #include "base/net/ip.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

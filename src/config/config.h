@@ -14,7 +14,6 @@
 #include "config/resource.h"
 #include "config/value/period.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

@@ -1,8 +1,6 @@
 /* Classifies fence agents by their names. In all functions, `program` is a name or a path. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Returns true if the agent cuts a node off from its storage or network and leaves it running, regardless of
  * what the agent's metadata says. */
 bool fence_agent_is_fabric(const char *program);

@@ -1,7 +1,7 @@
 /* The thread-local flag that selects strict or lenient validation. */
 #include "config/strict.h"
 
-static _Thread_local bool lenient_mode;
+static thread_local bool lenient_mode;
 
 bool config_is_strict(void)
 {

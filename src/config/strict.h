@@ -7,8 +7,6 @@
  * revision. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Returns true unless the calling thread has called config_set_strict(false). */
 bool config_is_strict(void);
 void config_set_strict(bool on);

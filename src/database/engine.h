@@ -18,7 +18,6 @@
 #include "database/persistent_state.h"
 #include "database/protocol.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/types.h>

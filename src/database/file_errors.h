@@ -5,7 +5,6 @@
  * lasting conclusion from these files must check data_file_error() after it has read them. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Remembers `result` and returns true if it is a negative errno that says nothing about the file, unlike -ENOENT. */

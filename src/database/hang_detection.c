@@ -91,7 +91,7 @@ static void record_disk_error(const char *action, const char *directory)
  * frozen file system blocks the creation of the file, even if it does not support such files. */
 void data_hang_probe_disk(const char *directory, int depth)
 {
-        static _Alignas(IO_BLOCK_SIZE) char block[IO_BLOCK_SIZE];
+        static alignas(IO_BLOCK_SIZE) char block[IO_BLOCK_SIZE];
         auto_close int fd = open_any_file(AT_FDCWD, directory, depth);
 
         if (fd != -1 && read(fd, block, sizeof(block)) == -1)

@@ -45,7 +45,7 @@ static bool check_mode; /* Running on behalf of `haven check`. */
 static int unit_fd = -1;
 
 /* Reports a fatal error to haven-core and to the log, and exits. */
-static _Noreturn void __attribute__((format(printf, 1, 2))) exit_with_error(const char *format, ...)
+[[noreturn]] static void __attribute__((format(printf, 1, 2))) exit_with_error(const char *format, ...)
 {
         char why[DATA_TEXT_SIZE], text[DATA_MESSAGE_SIZE_MAX];
         va_list args;
@@ -261,7 +261,7 @@ static uint32_t run_iteration(void)
         return pause;
 }
 
-static _Noreturn void run_main_loop(int signals)
+[[noreturn]] static void run_main_loop(int signals)
 {
         struct signalfd_siginfo info;
 

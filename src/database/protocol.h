@@ -45,7 +45,6 @@
 #include "base/net/ip.h"
 #include "cluster/document.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -4,7 +4,6 @@
 
 #include "base/net/ip.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* {0} is the empty set. */

@@ -14,8 +14,6 @@
 
 #include "base/net/ip.h"
 
-#include <stdbool.h>
-
 struct loopback_vip {
         struct ip ip;
         /* Interface on which ARP requests for the virtual IP must not be answered; "" for all interfaces. */

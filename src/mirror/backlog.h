@@ -4,7 +4,6 @@
  * mirrored directory; `name` may also be a whole path if `dir` is "". */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #include "base/net/ip.h"
 #include "config/resource/mirror.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -41,7 +41,7 @@ struct mirror_main_state mirror_main;
 
 /* --- The lag for health checks of the type `check mirror` --- */
 
-_Static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the listener reads the same size for both");
+static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the listener reads the same size for both");
 
 static struct {
         pthread_mutex_t lock;
@@ -309,7 +309,7 @@ static void mirror_send_status(void)
 
 /* --- Startup and the main loop --- */
 
-static _Noreturn __attribute__((format(printf, 1, 2))) void fatal_error(const char *format, ...)
+[[noreturn]] static __attribute__((format(printf, 1, 2))) void fatal_error(const char *format, ...)
 {
         va_list args;
 

@@ -5,7 +5,6 @@
 #include "base/instant.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Time allowed for a new haven-core to start listening after a restart or upgrade. */
 #define CORE_RESTART_TIMEOUT span_s(2)

@@ -4,8 +4,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
-
 /* Returns whether a havend is using the run directory that contains `socket_path`. Only root can read the
  * lock file, so the result is false for other users. */
 bool havend_is_running(const char *socket_path);

@@ -4,7 +4,6 @@
 #include "config/config.h"
 #include "state/paths.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 
 struct daemon_options {

@@ -14,18 +14,18 @@
 
 /* Two processes share these fields. An atomic type that is implemented with a lock would not work, because
  * each process would have its own lock. */
-_Static_assert(ATOMIC_INT_LOCK_FREE == 2 && ATOMIC_LLONG_LOCK_FREE == 2,
-               "the ledger's words must be lock-free");
+static_assert(ATOMIC_INT_LOCK_FREE == 2 && ATOMIC_LLONG_LOCK_FREE == 2,
+              "the ledger's words must be lock-free");
 /* These offsets must never change, because after `haven restart` a new version of haven reads the memory that
  * an older version has written. */
-_Static_assert(offsetof(struct shared_state, group) == 572 &&
-                       offsetof(struct shared_state, exclusive_data) == 9532 &&
-                       offsetof(struct shared_state, heard) == 9904 &&
-                       offsetof(struct shared_state, sync_request) == 9920 &&
-                       offsetof(struct shared_state, lock) == 9920 + GROUPS_MAX * 24 + 1,
-               "the ledger only grows, at its end");
-_Static_assert(sizeof(struct shared_state) <= SHARED_STATE_SIZE,
-               "the ledger has outgrown the memory of older releases");
+static_assert(offsetof(struct shared_state, group) == 572 &&
+                      offsetof(struct shared_state, exclusive_data) == 9532 &&
+                      offsetof(struct shared_state, heard) == 9904 &&
+                      offsetof(struct shared_state, sync_request) == 9920 &&
+                      offsetof(struct shared_state, lock) == 9920 + GROUPS_MAX * 24 + 1,
+              "the ledger only grows, at its end");
+static_assert(sizeof(struct shared_state) <= SHARED_STATE_SIZE,
+              "the ledger has outgrown the memory of older releases");
 
 /* Maps the memfd of the shared memory state. Returns NULL and sets errno on failure. */
 static struct shared_state *map_memfd(int fd)

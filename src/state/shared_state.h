@@ -19,7 +19,6 @@
 #include "config/config.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define SHARED_STATE_MAGIC   0x4841564eu
@@ -69,9 +68,9 @@ struct shared_group {
 /* For a group with replicated data: the synchronous replicas that the primary has requested, and those whose
  * confirmation of writes it waits for. This is the shared memory form of struct sync_set_request
  * (cluster/cluster.h). It is valid only for the epoch in which this node holds the group. */
-/* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
+/* Here and below, alignas(8) gives 32-bit x86 the layout of the other architectures. */
 struct shared_sync_set_request {
-        _Alignas(8) uint64_t requested, wait;
+        alignas(8) uint64_t requested, wait;
         uint32_t serial;
 };
 
@@ -90,7 +89,7 @@ struct shared_state {
         uint32_t term;
         /* When this node last acknowledged a leader. It is initialized to the supervisor's start time,
          * because an earlier havend may have sent an acknowledgment until then. */
-        _Alignas(8) int64_t last_ack_us;
+        alignas(8) int64_t last_ack_us;
         bool is_leader;
         /* How many times the supervisor has forcibly stopped all of this node's groups and removed their
          * addresses. The next haven-core logs that, and resets the count. */
@@ -122,7 +121,7 @@ struct shared_state {
         /* The following fields were added in layout version 3. */
         /* Bit i is set if a message from node i has arrived since the supervisor started. Kept here so that
          * it survives a restart of haven-core. */
-        _Alignas(8) uint64_t heard;
+        alignas(8) uint64_t heard;
         /* The time by which haven-core plans to wake up again; 0 if it has not set one yet. */
         _Atomic int64_t next_wakeup_us;
         /* The following field was added in layout version 4. */

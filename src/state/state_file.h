@@ -12,7 +12,6 @@
 #include "cluster/document.h"
 #include "config/config.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

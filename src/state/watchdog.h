@@ -6,7 +6,6 @@
 #include "base/instant.h"
 
 #include <linux/watchdog.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -29,7 +29,6 @@
 #include <netinet/udp.h>
 #include <poll.h>
 #include <sched.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

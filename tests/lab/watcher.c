@@ -25,7 +25,6 @@
 #include <linux/rtnetlink.h>
 #include <poll.h>
 #include <sched.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

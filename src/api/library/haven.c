@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,8 +55,8 @@ struct status_snapshot {
 };
 
 /* These structures are part of the library's ABI, so their layout must not change. */
-_Static_assert(sizeof(struct haven_role) == 88 && offsetof(struct haven_role, node) == 24, "the ABI");
-_Static_assert(sizeof(struct haven_event) == 120 && offsetof(struct haven_event, role) == 32, "the ABI");
+static_assert(sizeof(struct haven_role) == 88 && offsetof(struct haven_role, node) == 24, "the ABI");
+static_assert(sizeof(struct haven_event) == 120 && offsetof(struct haven_event, role) == 32, "the ABI");
 
 static int64_t now_us(void)
 {

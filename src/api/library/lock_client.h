@@ -4,7 +4,6 @@
 
 #include "haven.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define LOCK_REFUSAL_TEXT_SIZE 256

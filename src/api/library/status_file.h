@@ -58,7 +58,7 @@ struct status_file {
         struct status_file_group_list list[2];
 };
 
-_Static_assert(sizeof(struct status_file_group) == 80 && sizeof(struct status_file_group_list) == 8 + 64 * 80,
-               "read by other releases");
-_Static_assert(offsetof(struct status_file, list) == 64 + 16 + STATUS_FILE_PATH_SIZE + 256,
-               "read by other releases");
+static_assert(sizeof(struct status_file_group) == 80 && sizeof(struct status_file_group_list) == 8 + 64 * 80,
+              "read by other releases");
+static_assert(offsetof(struct status_file, list) == 64 + 16 + STATUS_FILE_PATH_SIZE + 256,
+              "read by other releases");

@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <linux/sched.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -33,8 +32,8 @@ static void print_error_and_exit(const char *what, const char *path)
         _exit(EXIT_EXEC_FAILED);
 }
 
-static void __attribute__((noreturn))
-exec_child(const struct child_setup *setup, const int *fd, size_t count, int cgroup_fd, bool inside)
+[[noreturn]] static void exec_child(const struct child_setup *setup, const int *fd, size_t count,
+                                    int cgroup_fd, bool inside)
 {
         if (cgroup_fd != -1 && !inside) {
                 int procs = openat(cgroup_fd, "cgroup.procs", O_WRONLY | O_CLOEXEC);

@@ -8,7 +8,6 @@
  * exit is detected through a pidfd. No other code in the process may reap children with waitpid(-1). */
 #pragma once
 
-#include <stdbool.h>
 #include <uv.h>
 
 struct child;

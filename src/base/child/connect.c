@@ -14,7 +14,7 @@
 
 /* The descriptors are first duplicated to higher numbers. Otherwise, if one already had its target number,
  * dup2() would do nothing and leave the close-on-exec flag set. */
-static _Noreturn void exec_command(const char *program, char *const *argv, int socket_fd, int extra_fd)
+[[noreturn]] static void exec_command(const char *program, char *const *argv, int socket_fd, int extra_fd)
 {
         int socket_copy = fcntl(socket_fd, F_DUPFD_CLOEXEC, EXTRA_FD + 1);
         int extra_copy = extra_fd == -1 ? -1 : fcntl(extra_fd, F_DUPFD_CLOEXEC, EXTRA_FD + 1);

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <sched.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/prctl.h>
 

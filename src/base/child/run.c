@@ -48,7 +48,7 @@ static bool set_up_child(const struct child_run *run, int output)
 }
 
 /* Executes the program. If that fails, writes the errno to the pipe `failure`. */
-static _Noreturn void exec_command(const struct child_run *run, int output, int failure)
+[[noreturn]] static void exec_command(const struct child_run *run, int output, int failure)
 {
         char *const *env = run->env ? run->env : CHILD_DEFAULT_ENVIRONMENT;
         sigset_t none;

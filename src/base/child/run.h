@@ -4,7 +4,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The parameters and results of child_run(). By default, the program runs in its own session and in the root

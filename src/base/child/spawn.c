@@ -97,7 +97,7 @@ static int exec_child(void *argument)
 static void *run_spawn_thread(void *argument)
 {
         struct async_spawn *spawn = argument;
-        _Alignas(16) char stack[CHILD_STACK_SIZE];
+        alignas(16) char stack[CHILD_STACK_SIZE];
 
         /* Like vfork(2), but with a separate stack. The call returns when the child has executed the program
          * or exited. */

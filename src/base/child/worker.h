@@ -11,7 +11,6 @@
  * the event loop otherwise. Call all functions of this module from the event loop. */
 #pragma once
 
-#include <stdbool.h>
 #include <uv.h>
 
 struct worker_thread;

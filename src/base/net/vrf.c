@@ -120,7 +120,7 @@ static long find_vrf(const struct ip *ip, bool by_subnet)
 
 static long find_vrf_cached(const struct ip *ip, bool by_subnet)
 {
-        static _Thread_local struct result {
+        static thread_local struct result {
                 struct ip ip;
                 bool by_subnet;
                 long vrf;

@@ -10,7 +10,6 @@
 #include "base/instant.h"
 #include "base/problem/type.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define PROBLEM_CODE_SIZE   48

@@ -1,8 +1,6 @@
 /* What a type of problem means. Each type is defined once, by its entry in problems.def. */
 #pragma once
 
-#include <stdbool.h>
-
 /* These values are sent to other nodes, so they must not change. */
 enum problem_severity { SEVERITY_WARNING, SEVERITY_REDUNDANCY_LOST, SEVERITY_SERVICE_DOWN };
 

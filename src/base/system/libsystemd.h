@@ -2,7 +2,6 @@
  * machines without systemd. */
 #pragma once
 
-#include <stdbool.h>
 #include <systemd/sd-bus.h>
 
 /* The environment variable that selects another address instead of the system bus. */

@@ -1,7 +1,6 @@
 /* Asks the kernel whether a process, or any process in a cgroup, is still running. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Returns the start time of a process in clock ticks since boot (field 22 of /proc/PID/stat, see proc(5)), or

@@ -1,7 +1,6 @@
 /* Reads and searches the mount table of a process, /proc/PID/mountinfo (see proc(5)). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

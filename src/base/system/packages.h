@@ -4,7 +4,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns {NAME: true} of the packages that contain a key of `files`, and optionally of their dependencies from the same

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <linux/capability.h>
-#include <stdbool.h>
 
 #define PRIVILEGE_TEXT_SIZE 192
 

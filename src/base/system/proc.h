@@ -2,7 +2,6 @@
 #pragma once
 
 #include <dirent.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Returns the next process in `proc`, which is the result of opendir("/proc"). Returns 0 at the end, or if

@@ -52,7 +52,6 @@
 #include "base/instant.h"
 #include "cluster/document.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum arbiter_request_type {

@@ -4,7 +4,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct arbiter_fence;

@@ -10,7 +10,6 @@
 #include "base/instant.h"
 #include "cluster/timing/timing.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DELAY_LINKS_MAX 8

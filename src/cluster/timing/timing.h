@@ -8,8 +8,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
-
 /* The maximum error of a clock's rate, called rho. Crystal oscillators are a hundred times better, but the
  * clocks of virtual machines are not. */
 #define DRIFT_PERCENT 1

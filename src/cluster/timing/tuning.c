@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-_Static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
+static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
 
 #define TIMER_RESOLUTION span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
 /* delays are ignored for this long after this node's or the peer's haven-core has started */

@@ -2,7 +2,6 @@
  * Editors and web pages insert such characters automatically, and they are hard to see. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* The settings with which an `address` or `anycast` resource is announced by a routing daemon. */
 #pragma once
 
-#include <stdbool.h>
 #include <string.h>
 
 enum bgp_daemon_type { BGP_NONE, BGP_BIRD, BGP_FRR };

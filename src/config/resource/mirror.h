@@ -4,7 +4,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MIRROR_EXCLUDE_BYTES_MAX 8192 /* Total size of all patterns, with one separator byte each. */

@@ -469,8 +469,8 @@ static const struct section_cache_entry *get_cached_settings(const char *section
 {
         /* The cache is per thread, because one thread may read a file while another compares
          * configurations. */
-        static _Thread_local struct section_cache_entry known[SECTION_CACHE_SIZE];
-        static _Thread_local size_t last, next; /* The last hit, and the next entry to evict. */
+        static thread_local struct section_cache_entry known[SECTION_CACHE_SIZE];
+        static thread_local size_t last, next; /* The last hit, and the next entry to evict. */
 
         if (cache_entry_matches(&known[last], section, kind))
                 return &known[last];

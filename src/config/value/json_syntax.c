@@ -1,7 +1,6 @@
 /* A recursive descent through JSON. Each function advances `*at`, and leaves it at the error if it returns false. */
 #include "config/value/json_syntax.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #define DEPTH_MAX 100

@@ -6,7 +6,6 @@
  * side effects; the caller supplies the local time. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

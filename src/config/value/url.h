@@ -3,7 +3,6 @@
 
 #include "base/redact.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -38,7 +38,6 @@
 #include "state/state_file.h"
 #include "state/supervisor_ipc.h"
 
-#include <stdbool.h>
 #include <uv.h>
 
 /* Maximum number of events that can be queued during one call of core_dispatch_event(). The limit allows for

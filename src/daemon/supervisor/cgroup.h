@@ -6,7 +6,6 @@
 
 #include "base/system/liveness.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

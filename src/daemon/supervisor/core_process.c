@@ -55,7 +55,7 @@ static void restore_oom_score(const struct supervisor *s)
 
 /* Runs in the forked child: undoes the settings that are meant only for the supervisor, and executes
  * haven-core. */
-static _Noreturn void exec_core(const struct supervisor *s, int control, pid_t supervisor)
+[[noreturn]] static void exec_core(const struct supervisor *s, int control, pid_t supervisor)
 {
         char *argv[OPTIONS_ARGV_SIZE];
         sigset_t none;

@@ -17,7 +17,7 @@
 
 /* Runs in the parent: waits until the child is ready or has exited, and exits with the corresponding
  * status. */
-static _Noreturn void wait_for_child_ready(int from, pid_t child)
+[[noreturn]] static void wait_for_child_ready(int from, pid_t child)
 {
         char ready;
         ssize_t n;

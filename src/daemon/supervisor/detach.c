@@ -87,7 +87,7 @@ static void remove_detach_record(const struct supervisor *s)
 
 /* --- Exiting --- */
 
-static _Noreturn void exec_fd_holder(const struct supervisor *s, char *program, int ready)
+[[noreturn]] static void exec_fd_holder(const struct supervisor *s, char *program, int ready)
 {
         int fds[] = {s->shared_fd, s->liveness_write, ready};
         char unit[64];

@@ -13,7 +13,6 @@
 #include "state/shared_state.h"
 #include "state/supervisor_ipc.h"
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct supervisor {

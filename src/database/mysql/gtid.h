@@ -2,7 +2,6 @@
  * of the server that first committed the transaction, optionally followed by a tag. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

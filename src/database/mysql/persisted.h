@@ -1,7 +1,6 @@
 /* The values that SET PERSIST has stored in a MySQL data directory. They override the server's command line. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct mysqld_persisted {

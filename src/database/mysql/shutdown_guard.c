@@ -5,7 +5,6 @@
  * the server receives with sigwaitinfo(). */
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

@@ -2,7 +2,5 @@
  * job is still waiting. Only then can a restart be refused. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Announces the unit's job to haven-data. `is_refused` sends a request (protocol.h). Returns an exit status. */
 int unit_announce(char *unit, bool (*is_refused)(const char *word));

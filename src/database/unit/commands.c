@@ -176,7 +176,7 @@ static void redirect_output(char *log)
                 errx(UNIT_FAILURE, "cannot open %s", log);
 }
 
-static _Noreturn void run_server(void)
+[[noreturn]] static void run_server(void)
 {
         ssize_t n = request("run", ANSWER_TIMEOUT);
 

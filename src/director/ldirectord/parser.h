@@ -16,7 +16,6 @@
 #include "base/net/ip.h"
 #include "config/resource/director.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -167,7 +167,7 @@ static bool is_valid_append(struct applier *c, const struct queued_change *w, co
 static int write_appended_data(const struct applier *c, const struct queued_change *w,
                                const struct in_place_update *u, int fd)
 {
-        static _Thread_local uint8_t buffer[1 << 17];
+        static thread_local uint8_t buffer[1 << 17];
         int spool = u->spool_fd, error = 0;
         uint64_t size = w->item.size, out = u->old_size, end = 0;
 

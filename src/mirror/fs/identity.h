@@ -4,7 +4,6 @@
  * Any thread may call these functions. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define IDENTITY_NAME_SIZE 256

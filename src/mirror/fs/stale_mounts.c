@@ -15,7 +15,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -237,7 +236,7 @@ static struct {
 /* Returns true if the path `point`, as the process `pid` sees it, leads into the mirrored directory. */
 static bool is_in_tree(const struct process_search *s, int pid, const char *point)
 {
-        _Alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
         struct file_handle *handle = (struct file_handle *)buffer;
         char path[PATH_MAX];
         int mount;

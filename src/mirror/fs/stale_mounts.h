@@ -7,8 +7,6 @@
  * `haven health`. */
 #pragma once
 
-#include <stdbool.h>
-
 /* On the primary, searches for programs that still see the mirrored directory as read-only, and reports them
  * in `haven health`. Call this function regularly from one thread. The search runs in another thread, and is
  * repeated until it finds no such program. */

@@ -474,7 +474,7 @@ int64_t scrub_last_completion_time(void)
 void scrub_record_fetch(const char *dir, const char *name, uint64_t size)
 {
         /* thread-local, so that fetches are counted per replica: each replica is served by its own thread */
-        static _Thread_local struct {
+        static thread_local struct {
                 uint32_t id, count;
         } fetches[FETCH_COUNTER_SLOTS];
         uint32_t id = text_hash(dir) * 31 + text_hash(name) + (uint32_t)size;

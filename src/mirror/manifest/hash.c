@@ -32,8 +32,8 @@ struct hasher {
         uint8_t secret[192]; /* `state` points to this secret */
 };
 
-_Static_assert(sizeof(XXH128_canonical_t) == MIRROR_HASH_SIZE, "128 bits");
-_Static_assert(HASH_SEED_SIZE == randombytes_SEEDBYTES, "libsodium stretches it");
+static_assert(sizeof(XXH128_canonical_t) == MIRROR_HASH_SIZE, "128 bits");
+static_assert(HASH_SEED_SIZE == randombytes_SEEDBYTES, "libsodium stretches it");
 
 struct hasher *hash_new(const uint8_t seed[static HASH_SEED_SIZE])
 {

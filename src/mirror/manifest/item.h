@@ -5,7 +5,6 @@
 #include "base/bytes.h"
 #include "base/path.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>

@@ -39,9 +39,8 @@
 /* a connection counts as fast if sending SPEED_SAMPLE_BYTES takes less than this many microseconds */
 #define FAST_CONNECTION_SAMPLE_MAX_US 500000
 
-_Static_assert(CHANNEL_HELLO_SIZE == 16 + 4 + KEY_SIZE + MAC_SIZE + 16, "what it is made of");
-_Static_assert(crypto_kx_PUBLICKEYBYTES == KEY_SIZE && crypto_kx_SESSIONKEYBYTES == KEY_SIZE,
-               "X25519's keys");
+static_assert(CHANNEL_HELLO_SIZE == 16 + 4 + KEY_SIZE + MAC_SIZE + 16, "what it is made of");
+static_assert(crypto_kx_PUBLICKEYBYTES == KEY_SIZE && crypto_kx_SESSIONKEYBYTES == KEY_SIZE, "X25519's keys");
 
 struct large_buffers {
         uint8_t plain[LARGE_FRAME_MAX], compressed[LARGE_FRAME_MAX];

@@ -17,7 +17,6 @@
 
 #include "base/bytes.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CHANNEL_SECRET_SIZE       32

@@ -6,7 +6,6 @@
 #include "mirror/manifest/hash.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #define CHUNK_SIZE_MAX (256U << 10) /* maximum chunk size in bytes; the average is 64 KiB */
 

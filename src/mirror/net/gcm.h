@@ -6,7 +6,6 @@
  * far below the limit of GCM. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -63,7 +63,7 @@ static bool is_same_user_peer(int fd)
 
 static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
 {
-        _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
+        alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
         uint8_t byte = 0, hello[CHANNEL_HELLO_SIZE];
         struct iovec io = {.iov_base = &byte, .iov_len = 1};
         struct msghdr m = {
@@ -89,7 +89,7 @@ static void send_connection_fd(const struct listener *d, uint32_t id, int fd)
 
 static int receive_connection_fd(int from)
 {
-        _Alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
+        alignas(struct cmsghdr) char space[CMSG_SPACE(sizeof(int))] = {0};
         char byte;
         struct iovec io = {.iov_base = &byte, .iov_len = 1};
         struct msghdr m = {

@@ -91,7 +91,7 @@ static int open_file(struct connection *c, const struct proto_file_request *g)
  * or the connection has ended. */
 static size_t send_file_data_message(struct connection *c, int fd, uint64_t at, uint64_t end)
 {
-        static _Thread_local uint8_t ordinary[NORMAL_PAYLOAD_SIZE];
+        static thread_local uint8_t ordinary[NORMAL_PAYLOAD_SIZE];
         bool is_large = c->features & PROTO_FEATURE_LARGE_MESSAGES && gcm_is_accelerated() &&
                         end - at > NORMAL_PAYLOAD_SIZE && channel_is_fast(c->channel);
         uint8_t *large = is_large ? channel_get_large_message_buffer(c->channel) : NULL;
@@ -411,7 +411,7 @@ static void record_replica_progress(struct connection *c, const struct proto_cha
  * again since the scan, the replica detects that by the hash. */
 static void send_inline_content(struct connection *c, const char *dir, const struct manifest_row *r)
 {
-        static _Thread_local uint8_t bytes[PROTO_INLINE_FILE_MAX];
+        static thread_local uint8_t bytes[PROTO_INLINE_FILE_MAX];
         struct proto_file_request g = {.size = r->item.size};
 
         if (r->item.type != ITEM_FILE || r->content_version != r->stamp.version || r->item.size == 0 ||

@@ -532,7 +532,7 @@ static void report_error(struct mirror_replica *f, int error)
                         m,
                         "authentication with the primary failed: this replica and the primary have different keys; install the same key on both servers");
                 return;
-        case -ENOSPC: manifest_set_space_reserve(m->manifest_path, false); __attribute__((fallthrough));
+        case -ENOSPC: manifest_set_space_reserve(m->manifest_path, false); [[fallthrough]];
         case -EDQUOT:
         case -EIO:
         case -ENOMEM:

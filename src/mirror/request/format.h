@@ -7,7 +7,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #define REQUEST_MESSAGE_MAX       49000 /* maximum message size in bytes */

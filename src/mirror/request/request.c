@@ -28,7 +28,7 @@
 #define SOCKET_CHECK_MS       2000
 #define RETRY_US              200000
 
-_Static_assert(REQUEST_MESSAGE_MAX <= CHANNEL_MESSAGE_MAX, "a message must fit the connection between nodes");
+static_assert(REQUEST_MESSAGE_MAX <= CHANNEL_MESSAGE_MAX, "a message must fit the connection between nodes");
 
 static struct {
         struct mirror *m;

@@ -86,7 +86,7 @@ static bool is_recently_changed(int64_t ctime)
  * Returns 0, -ECANCELED if the scan was stopped, or another negative errno. */
 static int hash_range(struct scan *l, int fd, uint64_t at, uint64_t size, uint64_t *ret_end)
 {
-        static _Thread_local uint8_t buffer[1 << 17];
+        static thread_local uint8_t buffer[1 << 17];
 
         while (at < size) {
                 ssize_t n = pread(fd, buffer, MIN(size - at, sizeof(buffer)), (off_t)at);

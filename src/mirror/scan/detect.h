@@ -2,8 +2,6 @@
  * replication, because a file-by-file copy would be inconsistent. */
 #pragma once
 
-#include <stdbool.h>
-
 #define MOUNT_POINT_MESSAGE "is a mount point and is not replicated"
 
 /* Returns true if the directory `name` in `fd` is a data directory of PostgreSQL, MariaDB or MySQL. */

@@ -79,7 +79,7 @@ static void record_write(struct file_events *w, uint64_t mask, const char *recor
 
 bool file_events_unwritten_since(const struct file_events *w, int fd, int64_t since_ms)
 {
-        _Alignas(struct file_handle) char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        alignas(struct file_handle) char space[sizeof(struct file_handle) + MAX_HANDLE_SZ];
         struct file_handle *handle = (struct file_handle *)space;
         int mount;
 
@@ -292,7 +292,7 @@ static void handle_event(struct file_events *w, const struct fanotify_event_meta
 
 void file_events_read(struct file_events *w, struct path_set *marks)
 {
-        _Alignas(struct fanotify_event_metadata) char buffer[65536];
+        alignas(struct fanotify_event_metadata) char buffer[65536];
         ssize_t n;
 
         while ((n = read(w->fd, buffer, sizeof(buffer))) > 0) {

@@ -2,7 +2,6 @@
  * effects. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* The name to test for whether all contents of a directory are excluded. Only wildcards match it. */

@@ -410,12 +410,12 @@ static bool scan_entry(struct scan *l, int fd, const char *dir, const char *name
                 break;
         case CONTENT_OK: break;
         case CONTENT_ERROR: l->errors++; return false;
-        case CONTENT_DEFERRED: defer_change(l, dir, name, PENDING_RESCAN); __attribute__((fallthrough));
+        case CONTENT_DEFERRED: defer_change(l, dir, name, PENDING_RESCAN); [[fallthrough]];
         case CONTENT_STILL_BEING_WRITTEN:
                 l->deferred++;
                 path_set_add_name(&l->rescan_paths, dir, name);
                 return false;
-        case CONTENT_UPLOAD: defer_change(l, dir, name, PENDING_UPLOAD); __attribute__((fallthrough));
+        case CONTENT_UPLOAD: defer_change(l, dir, name, PENDING_UPLOAD); [[fallthrough]];
         case CONTENT_GONE: path_set_add_name(&l->rescan_paths, dir, name); return false;
         }
         (void)busy_files_set_pending(l->busy_files, dir, name, PENDING_NONE, 0);

@@ -63,7 +63,7 @@ static bool has_free_space(int copy, const struct stat *file)
  * NULL, returns -EAGAIN as soon as the database has left that state. */
 static int copy_changed_blocks(struct copy_attempt *a, uint64_t size, const struct sqlitedb *unchanged)
 {
-        static _Thread_local uint8_t live[COPY_BLOCK_SIZE], own[COPY_BLOCK_SIZE];
+        static thread_local uint8_t live[COPY_BLOCK_SIZE], own[COPY_BLOCK_SIZE];
         int fd = a->job->fd;
 
         for (uint64_t at = 0; at < size;) {

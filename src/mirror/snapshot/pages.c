@@ -143,7 +143,7 @@ static int resize(struct page_tracker *t, uint64_t size)
 
 int page_tracker_begin(struct page_tracker *t, int copy, bool is_new, const struct snapshot *current)
 {
-        static _Thread_local uint8_t page[SQLITEDB_PAGE_SIZE_MAX];
+        static thread_local uint8_t page[SQLITEDB_PAGE_SIZE_MAX];
         const struct page_history *h = &t->history;
         /* Otherwise the copy is the snapshot before `current`. */
         bool is_unrelated = is_new || h->generation < 2;
@@ -170,7 +170,7 @@ int page_tracker_begin(struct page_tracker *t, int copy, bool is_new, const stru
 /* Summarizes `count` pages of `from`, which is the database or the copy. Copies those that differ. */
 static int read_run(struct page_tracker *t, int from, size_t first, size_t count)
 {
-        static _Thread_local uint8_t bytes[RUN_BYTES];
+        static thread_local uint8_t bytes[RUN_BYTES];
         size_t size = t->history.page_size, segments = size / HASH_SEGMENT_SIZE;
         int error = io_pread_all(from, bytes, count * size, (uint64_t)first * size);
 

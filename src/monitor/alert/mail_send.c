@@ -13,7 +13,6 @@
 #include <jansson.h>
 #include <netdb.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>

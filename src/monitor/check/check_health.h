@@ -10,7 +10,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Upper limit of the check settings `rise` and `fall`; `history` has this many bits. */

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #define BUCKET_SHIFT 23 /* The top 9 bits of an ID select one of the CHECK_MAP_BUCKETS buckets. */
-_Static_assert((UINT32_MAX >> BUCKET_SHIFT) + 1 == CHECK_MAP_BUCKETS, "every number has a shelf");
+static_assert((UINT32_MAX >> BUCKET_SHIFT) + 1 == CHECK_MAP_BUCKETS, "every number has a shelf");
 
 struct check_map_entry {
         uint32_t id;

@@ -14,7 +14,6 @@
 #include "monitor/check/check_health.h"
 #include "monitor/check/reason.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

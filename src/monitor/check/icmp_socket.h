@@ -2,7 +2,6 @@
  * CAP_NET_RAW. Otherwise a datagram socket is used, which net.ipv4.ping_group_range must permit. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -36,7 +36,7 @@ struct echo_message {
         uint16_t sequence;
         uint8_t cookie[COOKIE_SIZE];
 };
-_Static_assert(sizeof(struct echo_message) == 8 + COOKIE_SIZE, "as it is on the wire");
+static_assert(sizeof(struct echo_message) == 8 + COOKIE_SIZE, "as it is on the wire");
 
 struct ping_query {
         struct pinger *pinger; /* NULL once the query has ended and is being closed. */

@@ -10,7 +10,6 @@
 #include "base/instant.h"
 #include "base/net/ip.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <uv.h>
 

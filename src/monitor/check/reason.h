@@ -8,7 +8,6 @@
 #include "base/instant.h"
 #include "monitor/check/check_health.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum probe_reason {

@@ -11,7 +11,6 @@
 
 #include <jansson.h>
 #include <limits.h>
-#include <stdbool.h>
 
 #define FILE_TREE_ENTRIES_MAX 10000
 #define FILE_TREE_BYTES_MAX   (16 << 20)

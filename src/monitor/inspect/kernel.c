@@ -7,7 +7,7 @@
 bool inspect_netlink_dump(int bus, uint16_t type, const void *request, size_t size, mnl_cb_t on_reply,
                           void *user)
 {
-        static _Alignas(struct nlmsghdr) char buffer[32768];
+        static alignas(struct nlmsghdr) char buffer[32768];
         struct mnl_socket *s = mnl_socket_open2(bus, SOCK_CLOEXEC);
         struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
 

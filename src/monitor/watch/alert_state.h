@@ -12,7 +12,6 @@
  * ALERT_STATE_RECORDS_MAX. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
  * daemon/core/monitoring/check_results.c. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -20,7 +20,6 @@
 #include "config/config.h"
 #include "monitor/watch/incident.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

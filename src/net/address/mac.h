@@ -1,7 +1,6 @@
 /* A value type for Ethernet (MAC) addresses. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

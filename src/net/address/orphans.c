@@ -26,7 +26,7 @@ struct entry {
         struct ip owner;
         uint32_t table;    /* Only for a rule. */
         bool is_exemption; /* A host route of outgoing.c. */
-        _Alignas(struct nlmsghdr) char message[NETLINK_REQUEST_SIZE];
+        alignas(struct nlmsghdr) char message[NETLINK_REQUEST_SIZE];
 };
 
 struct entries {

@@ -19,7 +19,7 @@ struct route_table {
                 struct netlink_route is;
                 bool is_wanted;
         } entry[TABLE_ROUTES_MAX];
-        _Alignas(struct nlmsghdr) char reply[32768];
+        alignas(struct nlmsghdr) char reply[32768];
 };
 
 static void read_ip(const struct nlattr *a, sa_family_t family, struct ip *ret_ip)

@@ -13,7 +13,6 @@
 #include <linux/inet_diag.h>
 #include <linux/sock_diag.h>
 #include <netinet/tcp.h>
-#include <stdbool.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -80,7 +79,7 @@ static void put_local_address_filter(struct nlmsghdr *message, const struct ip *
 static int request_socket_dump(struct mnl_socket *list, uint8_t family, const struct ip *local,
                                uint32_t states)
 {
-        _Alignas(struct nlmsghdr) char buffer[256];
+        alignas(struct nlmsghdr) char buffer[256];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
         struct inet_diag_req_v2 *r = put_sock_diag_request(message, SOCK_DIAG_BY_FAMILY, NLM_F_DUMP);
 
@@ -101,7 +100,7 @@ static bool has_peer(const struct inet_diag_msg *found, const struct ip *peer)
  * call, which returns when the kernel has sent all TCP resets. */
 static void destroy_listed_sockets(struct reset_context *context, const char *reply, int left)
 {
-        _Alignas(struct nlmsghdr) char orders[SOCK_DIAG_REPLY_SIZE];
+        alignas(struct nlmsghdr) char orders[SOCK_DIAG_REPLY_SIZE];
         size_t size = 0;
 
         for (const struct nlmsghdr *m = (const struct nlmsghdr *)reply; mnl_nlmsg_ok(m, left);
@@ -128,7 +127,7 @@ static void destroy_listed_sockets(struct reset_context *context, const char *re
 static void reset_family_connections(struct reset_context *context, uint8_t family, const struct ip *local,
                                      instant until)
 {
-        _Alignas(struct nlmsghdr) char reply[SOCK_DIAG_REPLY_SIZE];
+        alignas(struct nlmsghdr) char reply[SOCK_DIAG_REPLY_SIZE];
 
         context->list = open_socket();
         context->error =
@@ -179,7 +178,7 @@ int tcp_count_connections(const struct ip *local, uint16_t *ret_port)
  * the operation. */
 int tcp_reset_check_support(void)
 {
-        _Alignas(struct nlmsghdr) char buffer[SOCK_DIAG_REPLY_SIZE];
+        alignas(struct nlmsghdr) char buffer[SOCK_DIAG_REPLY_SIZE];
         struct nlmsghdr *message = mnl_nlmsg_put_header(buffer);
         struct inet_diag_req_v2 *r = put_sock_diag_request(message, SOCK_DESTROY, NLM_F_ACK);
         struct mnl_socket *s = open_socket();

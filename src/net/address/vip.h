@@ -15,7 +15,6 @@
 #include "base/net/route.h"
 #include "net/address/mac.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <uv.h>
 

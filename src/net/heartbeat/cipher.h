@@ -9,7 +9,6 @@
 #include "net/heartbeat/key.h"
 #include "net/heartbeat/packet.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CIPHER_NONCE_SIZE 24

@@ -8,7 +8,6 @@
  * being reported as a forged packet; errors that it misses are caught by authentication (cipher.h). */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #include "cluster/message.h"
 #include "net/heartbeat/cipher.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* While a peer is not known to have this node's preferred (first) key, one in this many messages uses that

@@ -13,7 +13,6 @@
 
 #include "cluster/message.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define WINDOW_LINKS_MAX 8

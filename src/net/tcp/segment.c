@@ -66,7 +66,7 @@ static bool ask_kernel(struct segment_sender *s, struct nlmsghdr *m, size_t size
 /* Returns the interface of the packet's route, or 0. */
 static int find_route(struct segment_sender *s, const struct tcp_packet *p, struct ip *ret_hop)
 {
-        _Alignas(struct nlmsghdr) char buffer[1024];
+        alignas(struct nlmsghdr) char buffer[1024];
         struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
         struct rtmsg *route = mnl_nlmsg_put_extra_header(m, sizeof(*route));
         size_t size = ip_size(&p->to);
@@ -100,7 +100,7 @@ static int find_route(struct segment_sender *s, const struct tcp_packet *p, stru
 /* Returns false if the kernel does not know the link-layer address of the packet's next hop. */
 static bool find_next_hop(struct segment_sender *s, const struct tcp_packet *p, struct sockaddr_ll *ret_hop)
 {
-        _Alignas(struct nlmsghdr) char buffer[1024];
+        alignas(struct nlmsghdr) char buffer[1024];
         struct nlmsghdr *m = mnl_nlmsg_put_header(buffer);
         struct ndmsg *neighbor = mnl_nlmsg_put_extra_header(m, sizeof(*neighbor));
         const struct nlattr *a;

@@ -132,7 +132,7 @@ static bool has_torn_record(const struct disk_header *h, uint8_t node, const uin
 int disk_device_read_records(const struct disk_device *device, const struct disk_header *h, uint8_t node,
                              uint8_t *bytes, size_t ret_n[static 2])
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t before[2 * DISK_RECORD_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t before[2 * DISK_RECORD_SIZE];
         size_t before_n[2];
         int error = read_both_records(device, node, bytes, ret_n);
 
@@ -197,7 +197,7 @@ static const struct format_signature {
 
 static bool has_known_signature(const struct disk_device *device, char what[static DISK_ERROR_SIZE])
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[SIGNATURE_SCAN_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t bytes[SIGNATURE_SCAN_SIZE];
 
         memset(bytes, 0, sizeof(bytes));
         for (size_t at = 0; at < SIGNATURE_SCAN_SIZE; at += DISK_BLOCK_SIZE)
@@ -222,7 +222,7 @@ static size_t first_nonzero_offset(const uint8_t *bytes)
 
 bool disk_device_has_foreign_data(const struct disk_device *device, char what[static DISK_ERROR_SIZE])
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[SCAN_CHUNK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t bytes[SCAN_CHUNK_SIZE];
         uint64_t end = device->bytes - device->bytes % DISK_BLOCK_SIZE;
 
         if (has_known_signature(device, what))
@@ -273,7 +273,7 @@ static int validate_header(const struct disk_device *device, const struct disk_h
 int disk_device_verify_header(const struct disk_device *device, const char *cluster, uint8_t node_count,
                               struct disk_header *ret_header, char why[static DISK_ERROR_SIZE])
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         char what[DISK_ERROR_SIZE];
         int error = disk_device_read(device, 0, block, sizeof(block));
 
@@ -299,7 +299,7 @@ int disk_device_verify_header(const struct disk_device *device, const char *clus
 
 int disk_device_check_uuid(const struct disk_device *device, const struct disk_header *header)
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         struct disk_header now;
         int error = disk_device_read(device, 0, block, sizeof(block));
 

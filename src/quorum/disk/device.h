@@ -7,7 +7,6 @@
 
 #include "quorum/disk/format.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,7 +16,6 @@
 #include "cluster/document.h"
 #include "cluster/message.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

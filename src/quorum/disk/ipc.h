@@ -43,8 +43,8 @@ struct disk_shared_memory {
         uint8_t test_write; /* Set by haven-core: write the scratch block after a successful read. */
         int32_t test_error; /* Set by haven-disk: 0 or a negative errno. */
 
-        _Alignas(DISK_BLOCK_SIZE) uint8_t write[DISK_RECORD_SIZE];
-        _Alignas(DISK_BLOCK_SIZE) uint8_t outbox[DISK_NODES_MAX][DISK_MESSAGE_SIZE];
-        _Alignas(DISK_BLOCK_SIZE) uint8_t read[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
-        _Alignas(DISK_BLOCK_SIZE) uint8_t inbox[DISK_NODES_MAX][DISK_MESSAGE_SIZE];
+        alignas(DISK_BLOCK_SIZE) uint8_t write[DISK_RECORD_SIZE];
+        alignas(DISK_BLOCK_SIZE) uint8_t outbox[DISK_NODES_MAX][DISK_MESSAGE_SIZE];
+        alignas(DISK_BLOCK_SIZE) uint8_t read[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
+        alignas(DISK_BLOCK_SIZE) uint8_t inbox[DISK_NODES_MAX][DISK_MESSAGE_SIZE];
 };

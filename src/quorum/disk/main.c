@@ -76,7 +76,7 @@ static int read_records_and_messages(struct disk *d)
 
 static void perform_writes_and_read(struct disk *d)
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[DISK_BLOCK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t zeros[DISK_BLOCK_SIZE];
         struct disk_shared_memory *shared = d->x;
 
         shared->write_error = shared->outbox_error = 0;

@@ -29,8 +29,6 @@
 #include "cluster/arbiter/arbiter.h"
 #include "quorum/disk/format.h"
 
-#include <stdbool.h>
-
 #define VOTER_TEXT_SIZE 160
 
 /* One node's vote record, as last read from the arbiter disk. */

@@ -6,8 +6,6 @@
  * have its file systems mounted, which is unsafe. */
 #pragma once
 
-#include <stdbool.h>
-
 enum fence_type {
         FENCE_TYPE_UNKNOWN, /* the agent has printed no complete metadata */
         FENCE_TYPE_POWER,   /* the agent has "reboot" and "on", and needs no unfencing */

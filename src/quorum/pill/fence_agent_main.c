@@ -42,7 +42,7 @@ struct pill_agent {
         struct disk_header header;
 };
 
-static _Alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
+static alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
 
 /* Prints a line and returns `status`. haven-core reports the last line of the output. */
 __attribute__((format(printf, 2, 3))) static int print_result(int status, const char *format, ...)

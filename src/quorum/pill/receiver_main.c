@@ -41,7 +41,7 @@ struct pill_receiver {
         int logged_error; /* The error that was logged last, or 0. */
 };
 
-static _Alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
+static alignas(DISK_BLOCK_SIZE) uint8_t io_block[DISK_BLOCK_SIZE];
 
 static int write_status_block(struct pill_receiver *p)
 {

@@ -9,8 +9,6 @@
 #include "config/config.h"
 #include "config/parser/argv.h"
 
-#include <stdbool.h>
-
 #define AGENT_PATH_SIZE 512
 #define AGENT_TEXT_SIZE 512
 

@@ -14,7 +14,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,7 +49,7 @@ static const char *getenv_or_empty(const char *name)
 
 /* --- Queries to haven-core --- */
 
-static void __attribute__((noreturn)) fail_query(const struct crm_tool_invocation *c, const char *why)
+[[noreturn]] static void fail_query(const struct crm_tool_invocation *c, const char *why)
 {
         fprintf(stderr, "%s: cannot query havend: %s\n", c->tool, why);
         exit(EXIT_TIMEOUT);

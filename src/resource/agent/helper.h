@@ -2,11 +2,9 @@
  * haven-gluster). Each of these programs performs one action and exits. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Exits with `status`, a value of enum agent_exit (agent.h). The message is printed as an OCF exit reason, on
  * one line, and is truncated if it is too long. */
-void __attribute__((noreturn, format(printf, 2, 3))) agent_fail(int status, const char *format, ...);
+[[noreturn]] void __attribute__((format(printf, 2, 3))) agent_fail(int status, const char *format, ...);
 /* Returns the value of an environment variable such as OCF_RESKEY_device, or "" if the variable is not
  * set. */
 const char *agent_get_parameter(const char *name);
@@ -19,7 +17,7 @@ void __attribute__((format(printf, 3, 4)))
 agent_report_problem(const char *code, const char *node, const char *format, ...);
 /* Reports a problem for this node with agent_report_problem(), and then exits with status AGENT_DEGRADED. The
  * message is used both for the problem and as the OCF exit reason. */
-void __attribute__((noreturn, format(printf, 2, 3)))
+[[noreturn]] void __attribute__((format(printf, 2, 3)))
 agent_exit_degraded(const char *code, const char *format, ...);
 /* Creates a directory and any missing parents. Returns true if the directory was created, and false if it
  * already existed. Exits through agent_fail() if the directory cannot be created or `path` is not a

@@ -4,7 +4,6 @@
 #include "base/compat/expat_compat.h"
 
 #include <ctype.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -68,7 +68,7 @@ static bool run_client(char *const *argv, int input)
         return run.status == 0;
 }
 
-static void __attribute__((noreturn)) fail_with_output(void)
+[[noreturn]] static void fail_with_output(void)
 {
         agent_fail(AGENT_FAILED, "cannot query the server: %.200s", output);
 }

@@ -78,7 +78,7 @@ static void intercept(struct guard *g, const struct inotify_event *event)
 
 static void read_new_cgroups(struct guard *g)
 {
-        _Alignas(struct inotify_event) char buffer[4096];
+        alignas(struct inotify_event) char buffer[4096];
 
         for (ssize_t n; (n = read(g->inotify, buffer, sizeof(buffer))) > 0;)
                 for (const char *at = buffer; at < buffer + n;) {

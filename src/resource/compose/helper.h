@@ -55,8 +55,8 @@ struct docker_reply helper_act_on_container(const json_t *container, const char 
 /* `policy` is written as in a compose file. */
 struct docker_reply helper_set_restart_policy(const json_t *container, const char *policy);
 
-_Noreturn void guard_main(const char *name, const char *cache);
-_Noreturn void watcher_main(const char *name, const char *cache, char *const *files);
+[[noreturn]] void guard_main(const char *name, const char *cache);
+[[noreturn]] void watcher_main(const char *name, const char *cache, char *const *files);
 
 /* repair.c */
 /* Ends the current run, and prepares the one that the command names. */

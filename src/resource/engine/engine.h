@@ -14,7 +14,6 @@
 #include "config/config.h"
 #include "net/address/vip.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -15,7 +15,6 @@
 #include "resource/engine/engine.h"
 
 #include <limits.h>
-#include <stdbool.h>
 
 #define RESOURCE_TEXT_SIZE    1536
 #define RESOURCE_MESSAGE_SIZE (RESOURCE_TEXT_SIZE + 128)

@@ -9,7 +9,6 @@
 #include "base/instant.h"
 #include "resource/agent/helper.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define GLUSTER_NODES_MAX   64

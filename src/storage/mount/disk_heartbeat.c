@@ -92,8 +92,8 @@ static int write_heartbeat(int fd, struct heartbeat_record sign)
         return error;
 }
 
-static void __attribute__((noreturn))
-fail_mounted_elsewhere(const struct mount_params *params, const struct heartbeat_record *by, const char *why)
+[[noreturn]] static void fail_mounted_elsewhere(const struct mount_params *params,
+                                                const struct heartbeat_record *by, const char *why)
 {
         char who[RESERVATION_OWNER_NAME_SIZE];
 

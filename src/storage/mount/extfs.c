@@ -78,7 +78,7 @@ static void read_mmp_block(int fd, uint64_t at, uint8_t *bytes, struct extfs_sta
 
 bool extfs_read_state(int fd, struct extfs_state *ret_ext)
 {
-        static _Alignas(IO_BLOCK_SIZE) uint8_t bytes[IO_BLOCK_SIZE];
+        static alignas(IO_BLOCK_SIZE) uint8_t bytes[IO_BLOCK_SIZE];
         struct extfs_state e = {0};
 
         const uint8_t *super = bytes + 1024;

@@ -5,7 +5,6 @@
  * every few seconds. The kernel's fs/ext4/mmp.c and ext4.h define the layout. */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define EXTFS_HOST_NAME_SIZE 65

@@ -5,7 +5,6 @@
  * that might hang. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -242,7 +242,7 @@ static void check_ext4_errors(const struct mount_params *params)
 /* Ends the monitor action for a file system that is not in the mount table. Normally exits with "not
  * running". If the device is still in use, exits with a failure instead: after `umount -l`, processes with
  * open files can keep writing, so no other node may mount the file system yet. */
-static void __attribute__((noreturn)) exit_not_mounted(const struct mount_params *params)
+[[noreturn]] static void exit_not_mounted(const struct mount_params *params)
 {
         char text[STATE_TEXT_SIZE];
         uint64_t claim;

@@ -6,7 +6,6 @@
 #include "base/system/mount_table.h"
 #include "resource/agent/helper.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

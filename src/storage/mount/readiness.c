@@ -249,7 +249,7 @@ static void check_mount_point(const struct mount_params *params)
 void mount_check_readiness(const struct mount_params *params, bool device_comes_later,
                            bool mount_point_comes_later, bool test_key)
 {
-        static _Alignas(4096) uint8_t head[HEADER_BYTES];
+        static alignas(4096) uint8_t head[HEADER_BYTES];
 
         check_fs_type(params, device_comes_later ? "" : check_device(params, head, test_key));
         int fd = params->lease[0] && !device_comes_later ? read_device_header(params->lease, head) : -1;

@@ -73,7 +73,7 @@ static void unregister_all_paths(const struct scsi_paths *p, uint64_t key)
 
 /* --- Acquiring --- */
 
-static void __attribute__((noreturn)) fail_to_reserve(const struct mount_params *params, int error)
+[[noreturn]] static void fail_to_reserve(const struct mount_params *params, int error)
 {
         if (error == -EOPNOTSUPP)
                 agent_fail(

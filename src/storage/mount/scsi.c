@@ -15,7 +15,6 @@
 #include <limits.h>
 #include <scsi/sg.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -156,7 +156,7 @@ static int copy_fsck_progress(const void *user)
 }
 
 /* Ends the start, but leaves the disk reserved and its layers open for the operator (rule 51). */
-static void __attribute__((noreturn)) request_repair(const struct mount_params *params)
+[[noreturn]] static void request_repair(const struct mount_params *params)
 {
         if (params->claim)
                 claim_renewer_start(params);

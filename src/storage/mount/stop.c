@@ -272,7 +272,7 @@ static void signal_processes_using_mount(const struct mount_params *params, int 
         signal_listed_processes(params, list, find_processes_using_mount(params, list), number);
 }
 
-static void __attribute__((noreturn)) fail_busy(const struct mount_params *params, const char *busy)
+[[noreturn]] static void fail_busy(const struct mount_params *params, const char *busy)
 {
         static struct holder_process list[HOLDER_PROCESSES_MAX];
         char text[700];

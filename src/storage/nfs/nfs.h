@@ -4,7 +4,6 @@
 #include "base/bytes.h"
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <sys/types.h>
 

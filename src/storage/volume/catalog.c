@@ -316,7 +316,7 @@ void catalog_follow(const struct volume *v, const char *held)
 
 /* --- Processes outside the group --- */
 
-static _Noreturn void fail_because_of_user(const char *path, pid_t pid)
+[[noreturn]] static void fail_because_of_user(const char *path, pid_t pid)
 {
         agent_fail(
                 AGENT_FAILED,

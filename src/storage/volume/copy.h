@@ -2,8 +2,6 @@
  * source may be writable by other users, and no symbolic link in it is followed. Failures are fatal. */
 #pragma once
 
-#include <stdbool.h>
-
 struct copy_request {
         int from, to;      /* Descriptors of the directories. Nothing else may change `to`. */
         const char *label; /* The name of the source in messages. */

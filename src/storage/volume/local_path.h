@@ -6,7 +6,6 @@
 #pragma once
 
 #include <limits.h>
-#include <stdbool.h>
 
 /* Entries of the side directory. */
 #define SIDE_SWITCHING "switching" /* The directory that is being exchanged with the path. */

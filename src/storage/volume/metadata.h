@@ -1,7 +1,6 @@
 /* Copies what a file has besides its contents. The functions return false and set errno on failure. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* The extended attribute of the empty directory that stands in for a path of a volume. It is never copied. */

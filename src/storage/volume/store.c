@@ -47,7 +47,7 @@ static const struct part data_part = {"volume.img", "", VOLUME_DATA_LINK};
 #define LVM_NAME(v, part)  PATH_FORMAT("haven-%s%s", (v)->name, (part)->lvm_suffix)
 #define LVM_PATH(v, part)  PATH_FORMAT("/dev/%s/%s", find_volume_group(v), LVM_NAME(v, part))
 
-static _Alignas(EXT4_BLOCK_SIZE) char zeros[MIB];
+static alignas(EXT4_BLOCK_SIZE) char zeros[MIB];
 
 static uint64_t metadata_size(uint64_t data_size)
 {
@@ -384,7 +384,7 @@ void store_grow(const struct volume *v)
 /* mkfs writes the superblock last, so an interrupted run is repeated. */
 void store_format(const struct volume *v)
 {
-        static _Alignas(EXT4_BLOCK_SIZE) char first[EXT4_BLOCK_SIZE];
+        static alignas(EXT4_BLOCK_SIZE) char first[EXT4_BLOCK_SIZE];
 
         if (volume_has_entry(AT_FDCWD, PATH_FORMAT("%s/" VOLUME_IN_USE_FILE, v->state_dir)))
                 return;

@@ -1,7 +1,6 @@
 /* Finds the processes that would keep using a directory after another one has taken its name. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 enum directory_use {

@@ -6,7 +6,6 @@
 #include "resource/agent/agent.h"
 #include "resource/agent/helper.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define MIB (UINT64_C(1) << 20)

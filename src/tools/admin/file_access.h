@@ -3,7 +3,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <sys/stat.h>
 
 /* Returns {"mode", "user", "group"}. */

@@ -65,7 +65,7 @@ char *mask_secrets_in_text(const json_t *words, const char *text)
 {
         char *masked = config_xcalloc(strlen(text) + 1, 1), *to = masked;
 
-        _Static_assert(sizeof(REDACT_PLACEHOLDER) <= MASKED_WORD_LENGTH_MIN, "the text never grows");
+        static_assert(sizeof(REDACT_PLACEHOLDER) <= MASKED_WORD_LENGTH_MIN, "the text never grows");
         for (size_t n; *text; text += n) {
                 n = word_length(text) ? word_length(text) : 1;
                 memcpy(to, text, n);

@@ -2,8 +2,6 @@
  * snapshot.c. */
 #pragma once
 
-#include <stdbool.h>
-
 /* Returns a copy of `text` without the node. This deletes the node's section, the node's entries in the lists
  * of groups (`nodes`, `preference`) and of fence devices (`node`, `plug`), and any fence device that serves
  * only this node. Other references to the node remain, so the caller must validate the result. If

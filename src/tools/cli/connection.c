@@ -60,7 +60,7 @@ static enum cli_status report_connect_failure(const char *path, int error)
                                 path);
                         return CLI_NO_DAEMON;
                 }
-                __attribute__((fallthrough));
+                [[fallthrough]];
         case ECONNREFUSED:
         case ENOTSOCK:
         case ENOTDIR:

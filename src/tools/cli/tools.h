@@ -3,7 +3,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #define TOOL_ARGV(...) ((const char *[]){__VA_ARGS__, NULL})
 

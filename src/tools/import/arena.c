@@ -18,7 +18,7 @@
 
 struct arena_chunk {
         struct arena_chunk *previous;
-        _Alignas(ARENA_ALIGNMENT) char bytes[];
+        alignas(ARENA_ALIGNMENT) char bytes[];
 };
 
 void *arena_alloc(struct arena *a, size_t size)

@@ -14,7 +14,6 @@
 #include "base/net/ip.h"
 #include "tools/import/arena.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 
 /* A location in an imported file. */

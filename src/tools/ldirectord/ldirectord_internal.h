@@ -11,7 +11,6 @@
 #include "director/director.h"
 #include "director/ldirectord/parser.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 
 #define LDIRECTORD_PATH_SIZE 256

@@ -7,8 +7,6 @@
  * keeps serving until its successor listens on the same ports. */
 #pragma once
 
-#include <stdbool.h>
-
 #define LIFECYCLE_FD 3
 
 /* Opens the PID file. A new haven-web writes its PID there to tell this process that it has taken over. Call

@@ -30,7 +30,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sodium.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,6 @@
 #include "base/text.h"
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

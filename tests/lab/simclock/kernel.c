@@ -14,7 +14,6 @@
 #include <pthread.h>
 #include <sched.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -205,7 +204,7 @@ static void postpone_expiry(struct nlmsghdr *h)
 EXPORT ssize_t sendto(int fd, const void *message, size_t size, int flags, __CONST_SOCKADDR_ARG to,
                       socklen_t to_size)
 {
-        _Alignas(struct nlmsghdr) char copy[1024];
+        alignas(struct nlmsghdr) char copy[1024];
         struct nlmsghdr *h = (void *)copy;
         int protocol;
 

@@ -10,7 +10,6 @@
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -42,7 +41,7 @@ PER_THREAD volatile sig_atomic_t is_woken;
 /* The deadline of a wait for a futex. The C library reads it again after each signal. */
 PER_THREAD volatile struct timespec futex_deadline;
 
-static void __attribute__((noreturn)) fail(const char *what)
+[[noreturn]] static void fail(const char *what)
 {
         dprintf(STDERR_FILENO, "simulated clock: %s: %s\n", what, strerror(errno));
         abort();
@@ -393,8 +392,8 @@ EXPORT int ppoll(struct pollfd *fds, nfds_t count, const struct timespec *timeou
 
 /* The variants that fortified programs call ignore their last argument, the size of the array. */
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
-EXPORT __typeof__(poll) __poll_chk __attribute__((alias("poll")));
-EXPORT __typeof__(ppoll) __ppoll_chk __attribute__((alias("ppoll")));
+EXPORT typeof(poll) __poll_chk __attribute__((alias("poll")));
+EXPORT typeof(ppoll) __ppoll_chk __attribute__((alias("ppoll")));
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 EXPORT int pselect(int count, fd_set *in, fd_set *out, fd_set *except, const struct timespec *timeout,

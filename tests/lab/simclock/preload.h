@@ -11,9 +11,9 @@
 /* The C library's version of a function that this library replaces. */
 #define REAL(name)                                                                                           \
         ({                                                                                                   \
-                static __typeof__(name) *function;                                                           \
+                static typeof(name) *function;                                                               \
                 if (!function)                                                                               \
-                        function = (__typeof__(name) *)dlsym(RTLD_NEXT, #name);                              \
+                        function = (typeof(name) *)dlsym(RTLD_NEXT, #name);                                  \
                 function;                                                                                    \
         })
 

@@ -1,7 +1,6 @@
 /* Tells which threads the kernel has woken, so that the driver need not ask every thread after every event. */
 #pragma once
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* Begins to record the threads that are woken to run on this processor. The kernel may lack the tracepoint, or

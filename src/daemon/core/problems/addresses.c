@@ -45,8 +45,8 @@
 
 #define INTERFACE_FAULTS_MAX 32
 
-_Static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
-               "the survey has room for all nodes and groups");
+static_assert(NODES_MAX <= REACHABILITY_NODES_MAX && GROUPS_MAX <= 64,
+              "the survey has room for all nodes and groups");
 
 static uint64_t node_group_mask(const struct core *core, int node)
 {

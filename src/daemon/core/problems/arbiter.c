@@ -22,7 +22,7 @@
  * slow target can be distinguished from an unreachable one. */
 #define PROBE_TIMEOUT span_s(2)
 
-_Static_assert(TARGET_ADDRESSES_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
+static_assert(TARGET_ADDRESSES_MAX < PING_QUERIES_MAX, "the probes leave room for an arbitration");
 
 /* The state of each ping target. The array is static because the pinger keeps pointers into it, and the
  * pinger exists until the process exits. */

@@ -26,8 +26,8 @@
  * used instead. */
 #define REPORT_MAX_AGE span_s(20)
 
-_Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
-               "a problem can name every node");
+static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
+              "a problem can name every node");
 
 struct problem_collector {
         struct problem_table *table;

@@ -430,7 +430,7 @@ static void fill_timing_text(struct core *core, struct view *v)
 
 static void fill_missing_protections(const struct core *core, struct view *v)
 {
-        _Static_assert(PROTECTION_COUNT <= VIEW_UNAVAILABLE_FEATURES_MAX, "the view holds every protection");
+        static_assert(PROTECTION_COUNT <= VIEW_UNAVAILABLE_FEATURES_MAX, "the view holds every protection");
 
         v->unavailable_count = 0;
         for (enum protection i = 0; i < PROTECTION_COUNT; i++) {

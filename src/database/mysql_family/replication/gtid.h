@@ -2,7 +2,6 @@
  * transaction ID (GTID) of the form DOMAIN-SERVER-SEQUENCE, such as "0-3405691582-17". */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -27,7 +27,7 @@ static int errno_from_message(const char *text)
         return at == NULL ? 0 : atoi(at + 1);
 }
 
-static _Noreturn void exit_with_connection_error(unsigned code, const char *text)
+[[noreturn]] static void exit_with_connection_error(unsigned code, const char *text)
 {
         int error = errno_from_message(text);
 
@@ -58,7 +58,7 @@ static _Noreturn void exit_with_connection_error(unsigned code, const char *text
         }
 }
 
-static _Noreturn void exit_with_mysql_error(void)
+[[noreturn]] static void exit_with_mysql_error(void)
 {
         unsigned code = mysql_errno(mysql);
         const char *text = mysql_error(mysql);

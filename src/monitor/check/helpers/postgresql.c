@@ -48,7 +48,7 @@ static const char *find_sqlstate(const char *text)
 }
 
 /* Reports a connection or login error, and exits. */
-static _Noreturn void exit_with_connection_error(PGconn *conn)
+[[noreturn]] static void exit_with_connection_error(PGconn *conn)
 {
         const char *text = PQerrorMessage(conn), *cause = strstr(text, " failed: ");
         const char *sqlstate = find_sqlstate(text);

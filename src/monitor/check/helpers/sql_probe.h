@@ -16,7 +16,6 @@
 #include "monitor/check/reason.h"
 
 #include <poll.h>
-#include <stdbool.h>
 
 /* Added to the reason code to form the exit status. The offset keeps the result apart from the exit statuses
  * of shells, sanitizers and a failed exec. */
@@ -47,7 +46,7 @@ void sql_probe_report_connected(void);
 short sql_probe_wait_socket(int fd, short events, int timeout_ms);
 
 /* Prints the result and exits with the status for `reason`. */
-_Noreturn void sql_probe_exit(int reason, const char *format, ...) __attribute__((format(printf, 2, 3)));
+[[noreturn]] void sql_probe_exit(int reason, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Evaluates the query result and exits. `value` is the first column of the first row, or NULL if there are no
  * rows. */
-_Noreturn void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, const char *value);
+[[noreturn]] void sql_probe_evaluate_and_exit(const struct sql_probe_settings *settings, const char *value);

@@ -17,7 +17,6 @@
  * limit the risk, that checker opens no network connection, and reads only the output of its commands. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

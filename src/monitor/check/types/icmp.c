@@ -43,7 +43,7 @@ struct echo_message {
         uint64_t secret;
 };
 #define ECHO_PAYLOAD_HEADER_SIZE 16
-_Static_assert(sizeof(struct echo_message) == 8 + ECHO_PAYLOAD_HEADER_SIZE, "as it is on the wire");
+static_assert(sizeof(struct echo_message) == 8 + ECHO_PAYLOAD_HEADER_SIZE, "as it is on the wire");
 
 struct probe {
         struct icmp_shared *icmp;

@@ -17,7 +17,7 @@ struct check_mirror {
         span behind; /* Maximum replication lag. */
         int files;   /* Number of missing files that is tolerated. */
 };
-_Static_assert(sizeof(struct check_mirror) <= CHECK_PRIVATE_SIZE, "the settings must fit into the check");
+static_assert(sizeof(struct check_mirror) <= CHECK_PRIVATE_SIZE, "the settings must fit into the check");
 
 #ifdef CHECK_SETTINGS_ONLY
 

@@ -5,7 +5,6 @@
  * node. The response therefore contains only numbers, and no file names. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

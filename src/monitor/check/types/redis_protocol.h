@@ -5,7 +5,6 @@
 
 #include "monitor/check/probe.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Buffer size for one response line. The expected responses are rarely longer than 80 bytes. */

@@ -2,7 +2,6 @@
  * nothing. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Maximum size of the status line and headers. A response to OPTIONS typically has a few hundred bytes. */

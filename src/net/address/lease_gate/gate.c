@@ -29,7 +29,7 @@
 #define OBJECT_NAME      "gate_bpf"
 
 /* The compiled form of gate.bpf.c. */
-static _Alignas(8) const unsigned char object_file[] = {
+static alignas(8) const unsigned char object_file[] = {
 #ifndef CPPCHECK /* It would spend minutes on these bytes. */
 #include "gate.bpf.inc"
 #endif

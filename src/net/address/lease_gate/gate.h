@@ -18,7 +18,6 @@
 #include "net/address/netlink/netlink.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 struct lease_gate;

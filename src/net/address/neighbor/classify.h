@@ -9,8 +9,6 @@
 #include "net/address/neighbor/arp.h"
 #include "net/address/neighbor/ndp.h"
 
-#include <stdbool.h>
-
 enum neighbor_event_type {
         NEIGHBOR_EVENT_NONE,
         NEIGHBOR_EVENT_CLAIM,

@@ -9,7 +9,6 @@
 #include "base/net/ip.h"
 #include "net/address/mac.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

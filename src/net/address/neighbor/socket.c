@@ -167,7 +167,7 @@ static int receive_arp(int fd, struct neighbor_packet *ret_packet)
 static int receive_ndp(int fd, struct neighbor_packet *ret_packet)
 {
         uint8_t packet[NDP_BUFFER_SIZE];
-        _Alignas(struct cmsghdr) char
+        alignas(struct cmsghdr) char
                 control[CMSG_SPACE(sizeof(struct in6_pktinfo)) + CMSG_SPACE(sizeof(int))];
         struct sockaddr_in6 from = {0};
         struct iovec part = {.iov_base = packet, .iov_len = sizeof(packet)};

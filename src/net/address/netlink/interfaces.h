@@ -8,7 +8,6 @@
 
 #include <linux/netlink.h>
 #include <net/if.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

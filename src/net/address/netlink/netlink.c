@@ -103,7 +103,7 @@ static void handle_reply_message(struct reply_state *answer, const struct nlmsgh
 int netlink_transact(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
 {
         struct reply_state answer = {.on_message = on_message, .user = user};
-        _Alignas(struct nlmsghdr) char reply[REPLY_SIZE];
+        alignas(struct nlmsghdr) char reply[REPLY_SIZE];
 
         if (mnl_socket_sendto(n->socket, request, request->nlmsg_len) == -1)
                 return -errno;

@@ -9,7 +9,6 @@
 #include "base/net/route.h"
 
 #include <libmnl/libmnl.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 
 #include "base/instant.h"
 
-#include <stdbool.h>
 #include <uv.h>
 
 #define ACTION_TEXT_SIZE 1280 /* Enough for the last 1 KiB of output and the exit status. */

@@ -8,7 +8,6 @@
 
 #include "base/system/liveness.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 #include <uv.h>

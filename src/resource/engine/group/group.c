@@ -707,7 +707,7 @@ void engine_start_group(struct engine *e, int group, struct engine_epoch epoch, 
                 if (!g->lost_primary)
                         g->restart_count = 0;
                 g->lost_primary = false;
-                __attribute__((fallthrough));
+                [[fallthrough]];
         case GROUP_FREEZING:
         case GROUP_FROZEN:
         case GROUP_UP:

@@ -183,7 +183,7 @@ static void on_primary_lost(struct resource_group *g)
                         group_send_report(g, ENGINE_RESOURCE_FAILED, message);
                         return;
                 }
-                __attribute__((fallthrough));
+                [[fallthrough]];
         case GROUP_ADOPTING:
         case GROUP_STARTING:
         case GROUP_RECOVERING:

@@ -3,7 +3,6 @@
 
 #include "base/net/ip.h"
 
-#include <stdbool.h>
 #include <sys/un.h>
 
 #define HANG_PROGRAMS_MAX 64

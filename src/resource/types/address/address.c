@@ -127,8 +127,8 @@ static void on_reachability_changed(void *user, bool cut_off, const char *text)
 
 static struct address_routes routes_from_config(const struct config_resource *c)
 {
-        _Static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX && RULES_MAX <= ADDRESS_RULES_MAX,
-                       "all have room there");
+        static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX && RULES_MAX <= ADDRESS_RULES_MAX,
+                      "all have room there");
         return (struct address_routes){.route = c->address.route,
                                        .count = c->address.route_count,
                                        .table = (uint32_t)c->address.table,

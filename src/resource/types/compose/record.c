@@ -13,7 +13,7 @@
 /* A deleted note could return from a node that was offline. */
 #define NO_NOTE "-"
 
-_Static_assert(NAME_SIZE == 32 && RECORD_SERVICES_SIZE == 881, "the format below has these widths");
+static_assert(NAME_SIZE == 32 && RECORD_SERVICES_SIZE == 881, "the format below has these widths");
 
 struct compose_record compose_parse_record(const char *note)
 {

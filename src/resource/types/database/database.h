@@ -5,7 +5,6 @@
 #include "base/instant.h"
 #include "database/protocol.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct replica_view {

@@ -137,7 +137,7 @@ void promotable_on_instance_event(void *user, struct resource *r, enum resource_
         case RESOURCE_EV_STOPPED:
                 if (text[0] && announced)
                         promotable_notice(p, "the local instance has stopped: %s", text);
-                __attribute__((fallthrough));
+                [[fallthrough]];
         case RESOURCE_EV_FOUND_STOPPED: promotable_set_role(p, ROLE_STOPPED); break;
         case RESOURCE_EV_STOP_FAILED:
                 p->failed_at = instant_now();

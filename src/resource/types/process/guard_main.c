@@ -26,7 +26,6 @@
 #include <pwd.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -80,7 +79,7 @@ static void write_file(const char *path, const char *text)
 /* Exits, and makes sure that all remaining processes of the resource are killed. If the guard is the init
  * process of a PID namespace, the kernel kills them. Otherwise the guard kills the command's process group
  * and the cgroup, which includes the guard itself. */
-static void __attribute__((noreturn)) kill_all_and_exit(const struct guard *g, int status)
+[[noreturn]] static void kill_all_and_exit(const struct guard *g, int status)
 {
         char path[4096];
 
@@ -135,7 +134,7 @@ static void open_journal(const char *name)
         close(fd);
 }
 
-static void __attribute__((noreturn)) run_command(const struct guard *g)
+[[noreturn]] static void run_command(const struct guard *g)
 {
         pid_t guard = getppid();
         sigset_t none;
@@ -220,7 +219,7 @@ static void forward_signal(struct guard *g, const struct signalfd_siginfo *info)
                         g->command[0]);
 }
 
-static void __attribute__((noreturn)) supervise_command(struct guard *g, int signals)
+[[noreturn]] static void supervise_command(struct guard *g, int signals)
 {
         struct pollfd fds[] = {{.fd = signals, .events = POLLIN}, {.fd = g->supervisor_fd, .events = POLLIN}};
         struct signalfd_siginfo info;

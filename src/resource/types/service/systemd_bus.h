@@ -11,7 +11,6 @@
  * The interface is described in org.freedesktop.systemd1(5). */
 #pragma once
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

@@ -25,8 +25,7 @@ struct volume_settings {
         int port, link;
         bool is_emptied;
 };
-_Static_assert(sizeof(struct volume_settings) <= RESOURCE_PRIVATE_SIZE,
-               "the settings must fit in a resource");
+static_assert(sizeof(struct volume_settings) <= RESOURCE_PRIVATE_SIZE, "the settings must fit in a resource");
 
 /* Returns all zeros for a resource of another type. */
 static inline const struct volume_settings *config_as_volume(const struct config_resource *r)

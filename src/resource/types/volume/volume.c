@@ -38,7 +38,7 @@ static void on_part_event(void *user, struct resource *part, enum resource_event
                 v->r.needs_repair = part->needs_repair;
                 volume_fail(v, text[0] ? text : "the volume is not mounted");
                 break;
-        case RESOURCE_EV_REPLICA_STATUS: volume_update_view(v); __attribute__((fallthrough));
+        case RESOURCE_EV_REPLICA_STATUS: volume_update_view(v); [[fallthrough]];
         case RESOURCE_EV_PRIMARY_LOST:
         case RESOURCE_EV_STOP_FAILED:
         case RESOURCE_EV_INFO:

@@ -59,7 +59,7 @@ struct disk_latency_limits cli_disk_latency_limits(const struct config *c)
 static int run_write_read_cycle(const struct disk_device *device, const struct disk_header *h,
                                 span *ret_wrote)
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t scratch[DISK_BLOCK_SIZE], bytes[2 * DISK_RECORD_SIZE],
+        static alignas(DISK_BLOCK_SIZE) uint8_t scratch[DISK_BLOCK_SIZE], bytes[2 * DISK_RECORD_SIZE],
                 mail[DISK_MESSAGE_SIZE];
         instant began = instant_now();
         size_t n[2];
@@ -195,7 +195,7 @@ static enum cli_status measure_disk_latency(const struct arguments *a, const str
 /* `haven disk clear`: removes the pending poison pills (reset requests, as in SBD) for one node from the
  * shared disk. */
 
-static _Alignas(DISK_BLOCK_SIZE) uint8_t block_buffer[DISK_BLOCK_SIZE];
+static alignas(DISK_BLOCK_SIZE) uint8_t block_buffer[DISK_BLOCK_SIZE];
 
 static enum cli_status derive_disk_auth_keys(const struct config *c, struct disk_keys *ret_keys)
 {
@@ -283,8 +283,8 @@ static enum cli_status command_disk_clear(const struct arguments *a, const char 
 #define WRITER_DETECTION_S 2
 #define WRITE_CHUNK_SIZE   (64 * DISK_BLOCK_SIZE)
 
-static _Alignas(DISK_BLOCK_SIZE) uint8_t record_buffers[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
-static _Alignas(DISK_BLOCK_SIZE) uint8_t zeros[WRITE_CHUNK_SIZE];
+static alignas(DISK_BLOCK_SIZE) uint8_t record_buffers[DISK_NODES_MAX][2 * DISK_RECORD_SIZE];
+static alignas(DISK_BLOCK_SIZE) uint8_t zeros[WRITE_CHUNK_SIZE];
 
 /* The newest record that one node has written to the quorum tiebreaker disk. The record is decoded without
  * the cluster key, and is therefore not authenticated. */
@@ -301,7 +301,7 @@ static int read_all_node_records(const struct disk_device *device, const struct 
                                  struct node_disk_records *ret_slot)
 {
         static const struct disk_keys no_keys;
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         int error = 0;
 
         for (uint8_t i = 0; i < h->node_count && !error; i++) {
@@ -332,7 +332,7 @@ static void format_uuid(const uint8_t uuid[static DISK_UUID_SIZE], char text[sta
 static bool read_header(const struct disk_device *device, struct disk_header *ret_header,
                         enum disk_decode_result *ret_is)
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
 
         *ret_is = DISK_BLANK;
         if (disk_device_read(device, 0, block, sizeof(block)) == 0)
@@ -373,7 +373,7 @@ static bool detect_active_writer(const struct disk_device *device, const struct 
 {
         static struct node_disk_records before[DISK_NODES_MAX], after[DISK_NODES_MAX];
         static uint8_t mail[2][DISK_NODES_MAX][DISK_NODES_MAX][DISK_MESSAGE_HEADER_SIZE];
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t bytes[DISK_MESSAGE_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t bytes[DISK_MESSAGE_SIZE];
         size_t n;
 
         for (int pass = 0; pass < 2; pass++) {
@@ -444,7 +444,7 @@ static enum cli_status check_safe_to_init(const struct disk_device *device, cons
 static int format_disk_area(const struct disk_device *device, const struct config *c, uint8_t nodes,
                             const char *path)
 {
-        static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+        static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
         struct disk_header h = {.node_count = nodes, .made = (uint64_t)time(NULL)};
         uint64_t bytes = DISK_REQUIRED_SIZE(nodes);
         bool shown = isatty(STDERR_FILENO);

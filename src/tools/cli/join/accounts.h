@@ -5,7 +5,6 @@
 #pragma once
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Add an account of this machine. A user's groups are added too. */
 void join_add_user(json_t *accounts, const char *name, bool is_fixed);

@@ -5,7 +5,6 @@
 #include "config/config.h"
 #include "state/paths.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

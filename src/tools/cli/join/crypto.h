@@ -14,7 +14,6 @@
 
 #include "tools/cli/join/token.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #include "state/paths.h"
 
 #include <jansson.h>
-#include <stdbool.h>
 
 #define JOIN_DIGEST_SIZE      33
 #define JOIN_BACKUP_DIRECTORY "/var/backups/haven-join"

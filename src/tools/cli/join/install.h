@@ -5,7 +5,6 @@
 #include "config/config.h"
 #include "state/paths.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define JOIN_UNDO_ENTRIES_MAX (CONFIG_FILES_MAX + 4)

@@ -6,7 +6,6 @@
 #include "tools/cli/cli.h"
 #include "tools/cli/join/ipc.h"
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* An invitation by `haven setup`. */

@@ -6,8 +6,6 @@
  * them anyway, it is read as its look-alike: O as 0, I and L as 1, Z as 2, S as 5, B as 8, and U as V. */
 #pragma once
 
-#include <stdbool.h>
-
 #define JOIN_TOKEN_SIZE 21 /* buffer size, including the hyphens and the terminating NUL */
 
 /* Generates a random token. sodium_init() must have been called. */

@@ -13,16 +13,16 @@
 
 /* The functions of libexpat. Only an XML import needs the library, so it is loaded on demand. */
 struct expat_functions {
-        __typeof__(XML_ParserCreate) *create;
-        __typeof__(XML_ParserFree) *free;
-        __typeof__(XML_SetUserData) *set_user;
-        __typeof__(XML_SetElementHandler) *set_element;
-        __typeof__(XML_SetStartDoctypeDeclHandler) *set_doctype;
-        __typeof__(XML_Parse) *parse;
-        __typeof__(XML_StopParser) *stop;
-        __typeof__(XML_GetErrorCode) *code;
-        __typeof__(XML_ErrorString) *string;
-        __typeof__(EXPAT_LINE_NUMBER) *line;
+        typeof(XML_ParserCreate) *create;
+        typeof(XML_ParserFree) *free;
+        typeof(XML_SetUserData) *set_user;
+        typeof(XML_SetElementHandler) *set_element;
+        typeof(XML_SetStartDoctypeDeclHandler) *set_doctype;
+        typeof(XML_Parse) *parse;
+        typeof(XML_StopParser) *stop;
+        typeof(XML_GetErrorCode) *code;
+        typeof(XML_ErrorString) *string;
+        typeof(EXPAT_LINE_NUMBER) *line;
 };
 
 struct xml_parse_state {

@@ -1,8 +1,6 @@
 /* The user accounts of haven-web, and the verification of their passwords and API tokens. */
 #pragma once
 
-#include <stdbool.h>
-
 #define WEB_ACCOUNT_NAME_SIZE 32
 
 /* Replaces all accounts with those in `text`, the contents of the users file (accounts_format.h). If a user

@@ -5,8 +5,6 @@
 
 #include "net/address/vip.h"
 
-#include <stdbool.h>
-
 /* False when namespaces are not permitted: the test is then skipped, with this word. */
 bool lab_open(const char **ret_why);
 void lab_close(void);

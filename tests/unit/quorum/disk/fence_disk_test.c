@@ -21,7 +21,7 @@ static struct disk_device area;
 static struct disk_header header = {.uuid = {7}, .cluster = "shop", .node_count = 2};
 static struct disk_keys keys = {.count = 1, .key = {{42}}};
 static struct pill_node_status life;
-static _Alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
+static alignas(DISK_BLOCK_SIZE) uint8_t block[DISK_BLOCK_SIZE];
 
 static int make_area(void **state)
 {

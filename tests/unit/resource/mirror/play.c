@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static _Noreturn void fail(const char *what, int error)
+[[noreturn]] static void fail(const char *what, int error)
 {
         fprintf(stderr, "%s: %s\n", what, strerror(error < 0 ? -error : error));
         abort();

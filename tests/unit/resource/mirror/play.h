@@ -5,8 +5,6 @@
 #include "mirror/primary/primary.h"
 #include "mirror/replica/replica.h"
 
-#include <stdbool.h>
-
 #define NODES 3
 
 struct node {

@@ -65,7 +65,7 @@ int scene_begin(void **state)
         return 0;
 }
 
-static _Thread_local int clock_offset_s, clock_step_s;
+static thread_local int clock_offset_s, clock_step_s;
 
 int real_clock_gettime(clockid_t clock, struct timespec *ret_time) __asm__("__real_clock_gettime");
 int advanced_clock_gettime(clockid_t clock, struct timespec *ret_time) __asm__("__wrap_clock_gettime");

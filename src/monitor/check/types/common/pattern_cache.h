@@ -2,7 +2,6 @@
  * expression from a cache, because a compiled expression is many times larger than a check. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Returns true if the `n` bytes contain a match of `pattern`. The bytes must be followed by a NUL. An

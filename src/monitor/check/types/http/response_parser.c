@@ -2,6 +2,7 @@
  * (builtin_client.c). */
 #include "monitor/check/types/http/response_parser.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #define STATUS_MAX 999
@@ -100,8 +101,7 @@ static bool word_equals(const struct http_response *r, const char *word)
 static bool append_length_digit(struct http_response *r, unsigned base, unsigned digit)
 {
         r->has_digit = true;
-        return !__builtin_mul_overflow(r->length, base, &r->length) &&
-               !__builtin_add_overflow(r->length, digit, &r->length);
+        return !ckd_mul(&r->length, r->length, base) && !ckd_add(&r->length, r->length, digit);
 }
 
 /* --- State transitions --- */

@@ -8,7 +8,6 @@
  * not consumed. Interim (1xx) responses are skipped, except 101, which is final and has no body. */
 #pragma once
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

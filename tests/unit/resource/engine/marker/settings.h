@@ -9,7 +9,7 @@ struct marker_settings {
         char **lines; /* The contents of the file. */
 };
 
-_Static_assert(sizeof(struct marker_settings) <= RESOURCE_PRIVATE_SIZE, "the settings must fit");
+static_assert(sizeof(struct marker_settings) <= RESOURCE_PRIVATE_SIZE, "the settings must fit");
 
 static inline const struct marker_settings *marker_settings(const struct config_resource *r)
 {
