@@ -48,6 +48,7 @@ def make_image(name, directory):
         os.makedirs(os.path.join(root, each))
     programs = [*programs, "/bin/sh"]
     libraries = set(re.findall(r"(?:=> |\t)(/\S+)", run("ldd", *programs)))
+    libraries.add("/etc/ld.so.cache")  # Some may be outside the loader's default directories, such as those of a newer GCC.
     run("cp", "-rL", "--parents", "-t", root, *programs, *libraries, *(path for pattern in others for path in glob.glob(pattern)))
     for script in ("shop", "database"):
         shutil.copy(os.path.join(FILES, script), root + "/usr/local/bin")
