@@ -78,7 +78,8 @@ static void copy_from_ring(const struct ring *r, uint64_t position, void *ret, s
 /* The kernel reports lost records only with the next one, so a ring that is nearly full counts as incomplete. */
 static bool read_ring(const struct ring *r, void (*on_woken)(pid_t id))
 {
-        uint64_t head = __atomic_load_n(&r->page->data_head, __ATOMIC_ACQUIRE), at = r->page->data_tail;
+        uint64_t head = atomic_load_explicit((_Atomic uint64_t *)&r->page->data_head, memory_order_acquire);
+        uint64_t at = r->page->data_tail;
         bool is_complete = head - at < RING_BYTES - RECORD_MAX;
 
         while (at < head) {
@@ -94,7 +95,7 @@ static bool read_ring(const struct ring *r, void (*on_woken)(pid_t id))
                 }
                 at += header.size;
         }
-        __atomic_store_n(&r->page->data_tail, head, __ATOMIC_RELEASE);
+        atomic_store_explicit((_Atomic uint64_t *)&r->page->data_tail, head, memory_order_release);
         return is_complete;
 }
 

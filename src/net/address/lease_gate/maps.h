@@ -9,9 +9,10 @@
 /* The global variable of the lease filter's eBPF programs. haven-core maps it, and renews the lease with a
  * single store. */
 struct gate_shared {
-        __u64 lease_end_ns; /* The lease expiry on CLOCK_BOOTTIME. */
-        __u32 instance;     /* Identifies the havend that loaded the filter. */
-        __u32 has_macs;     /* Nonzero once the map gate_macs has had an entry. */
+        /* The lease expiry on CLOCK_BOOTTIME. On 32-bit x86, only an aligned store is atomic. */
+        __aligned_u64 lease_end_ns;
+        __u32 instance; /* Identifies the havend that loaded the filter. */
+        __u32 has_macs; /* Nonzero once the map gate_macs has had an entry. */
 };
 
 /* An IP address as a map key. IPv4 is stored as ::ffff:a.b.c.d. This cannot collide with the address of an
