@@ -41,10 +41,22 @@ def fail_over(pair, fault):
     return old
 
 
+def container_processes(machine):
+    """A container's cgroup is named after its ID, and can vanish during the search."""
+    return machine.sh("find /sys/fs/cgroup -regextype egrep -regex '.*[0-9a-f]{64}.*/cgroup.procs' -exec cat {} +", check=False).stdout
+
+
+def assert_stopped(pair, machine):
+    """The kernel must show it at once. Docker notices later that haven has killed a container."""
+    assert container_processes(machine) == ""
+    wait_for(lambda: pair.containers(machine) == {}, PATIENCE, "Docker has noticed the stop", 1)
+
+
 def wait_back(pair, machine):
     machine.wait_up()
     pair.wait_healthy()
-    assert pair.containers(machine) == {}
+    assert_stopped(pair, machine)
+    assert container_processes(pair.active()), "the search finds containers that run"
     pair.check_scheduler()
 
 
