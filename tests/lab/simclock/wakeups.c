@@ -78,8 +78,9 @@ static void copy_from_ring(const struct ring *r, uint64_t position, void *ret, s
 /* The kernel reports lost records only with the next one, so a ring that is nearly full counts as incomplete. */
 static bool read_ring(const struct ring *r, void (*on_woken)(pid_t id))
 {
-        uint64_t head = atomic_load_explicit((_Atomic uint64_t *)&r->page->data_head, memory_order_acquire);
-        uint64_t at = r->page->data_tail;
+        /* These words are aligned, although their declarations do not say so on 32-bit x86. */
+        _Atomic uint64_t *written = (void *)&r->page->data_head, *consumed = (void *)&r->page->data_tail;
+        uint64_t head = atomic_load_explicit(written, memory_order_acquire), at = r->page->data_tail;
         bool is_complete = head - at < RING_BYTES - RECORD_MAX;
 
         while (at < head) {
@@ -95,7 +96,7 @@ static bool read_ring(const struct ring *r, void (*on_woken)(pid_t id))
                 }
                 at += header.size;
         }
-        atomic_store_explicit((_Atomic uint64_t *)&r->page->data_tail, head, memory_order_release);
+        atomic_store_explicit(consumed, head, memory_order_release);
         return is_complete;
 }
 
