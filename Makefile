@@ -15,7 +15,8 @@ CCACHE = $$(command -v ccache >/dev/null && echo ccache)
 SETUP = CC="$${CC:-$(CCACHE) $$(packaging/compiler)}" meson setup
 
 # $(call renew,DIRECTORY). Meson never changes the compiler of a directory, such as one that haven 0.5.0 configured for C17.
-renew = if grep -qse -std=gnu17 $1/build.ninja; then $(SETUP) --wipe $1; fi
+# After a failure, the directory is marked as old again, because only --wipe restores its options, such as the prefix.
+renew = if grep -qse -std=gnu17 $1/build.ninja && ! $(SETUP) --wipe $1; then echo "was -std=gnu17" >$1/build.ninja; exit 1; fi
 
 $(BUILD)/build.ninja:
 	$(SETUP) $(BUILD) -Dtests=false $(LIBDIR)
