@@ -10,7 +10,7 @@ haven-replay-binlog - replay MariaDB's binary logs into a restored backup
 
 # DESCRIPTION
 
-*haven-replay-binlog* replays the transactions that follow a backup, after it has checked that none is missing. _backup-mariadb.md_ has the
+*haven-replay-binlog* replays the transactions that follow a backup, after it has checked that none is missing. _mariadb.md_ has the
 procedure. Run the command once for each restored copy.
 
 _BACKUP_

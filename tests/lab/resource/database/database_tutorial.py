@@ -14,6 +14,7 @@ from lab.tools import PG_VERSION, ROOT
 
 PAGE = "docs/databases.md"
 MANUAL_PAGE = "docs/manual-setup.md"
+BACKUP_HEADING = "## Backup and point-in-time recovery"
 NAMES = ["db1", "db2"]
 CONFIG = "/etc/postgresql/%s/main" % PG_VERSION
 GENERATOR = "/lib/systemd/system-generators/postgresql-generator"
@@ -44,9 +45,17 @@ def manual_steps(server="postgresql"):
     return [step._replace(body=list(map(translate, step.body))) for step in steps]
 
 
+def backup_steps(path):
+    """The section on point-in-time recovery needs more than a tutorial's machines have, so test_database_guides.py executes it."""
+    with open(os.path.join(ROOT, path), encoding="utf-8") as f:
+        headings = [(number, line.rstrip()) for number, line in enumerate(f, 1) if line.startswith("## ")]
+    return [step for step in page.steps(path) if [line for number, line in headings if number < step.line][-1] == BACKUP_HEADING]
+
+
 def steps_of_guide(path, server="postgresql"):
     """These servers share the programs of the host, so the manual procedure replaces `haven setup`, which tests/fresh runs."""
-    set_up, *rest = page.steps(path)
+    backup = backup_steps(path)
+    set_up, *rest = (step for step in page.steps(path) if step not in backup)
     assert set_up.body[0].startswith("haven setup db2")
     return manual_steps(server) + rest
 

@@ -47,9 +47,9 @@ class Reader:
         wait_for(lambda: time.time() > second + 1, 5, "that second has passed", 0.1)
         self.replaced[step.head.removeprefix("time ")] = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(second))
 
-    def follow(self, path, begin=None, end=None):
+    def follow(self, steps, begin=None, end=None):
         """Executes the steps from the one that contains `begin`, and stops before the one that contains `end`."""
-        steps = page.steps(path)
+        assert steps
         first, last = [next(i for i, step in enumerate(steps) if text in "\n".join(step.body)) if text else None for text in (begin, end)]
         kinds = {"sh": self.sh, "text": self.play.text, "ini": self.ini, "hand": self.hand}
         try:
@@ -95,10 +95,10 @@ def share_repository(play):
 
 def test_postgresql(play):
     start_postgresql(play)
-    Reader(play).follow("docs/database-maintenance.md")
+    Reader(play).follow(page.steps("docs/database-maintenance.md"))
     assert "coffee" in play.server["db1"].sh("cat /var/tmp/shop.sql").stdout
     share_repository(play)
-    Reader(play).follow("docs/backup-postgresql.md")
+    Reader(play).follow(tutorial.backup_steps(tutorial.PAGE))
     assert play.server["db2"].sh("ls -d /var/lib/postgresql/*/main.haven-[os]*").stdout, "the discarded writes are kept"
     play.lab.power_cut(play.server["db1"].machine)
     select = 'psql -h 192.168.0.111 -U shop -Atq -c "insert into orders values (\'milk\')" -c "select * from orders" shop'
@@ -109,7 +109,7 @@ def test_postgresql(play):
 def test_postgresql_recovery_fails_at_a_gap_in_the_archive(play):
     start_postgresql(play)
     share_repository(play)
-    guide, reader, db1 = "docs/backup-postgresql.md", Reader(play), play.server["db1"]
+    guide, reader, db1 = tutorial.backup_steps(tutorial.PAGE), Reader(play), play.server["db1"]
     reader.follow(guide, end="delete from orders")
     lost = play.server["db2"].sh("cd /; runuser -u postgres -- psql -Atc 'select pg_walfile_name(pg_switch_wal())'").stdout.strip()
     reader.follow(guide, "delete from orders", "--pg1-path")
@@ -154,7 +154,7 @@ def log_names(server):
 def test_mariadb(play, incident):
     """The incident happens on the replica, between the backup and the order that the recovery must bring back."""
     start_mariadb(play)
-    guide, reader, (db1, db2) = "docs/backup-mariadb.md", Reader(play), (play.server[name] for name in NAMES)
+    guide, reader, (db1, db2) = tutorial.backup_steps("docs/mariadb.md"), Reader(play), (play.server[name] for name in NAMES)
     reader.follow(guide, end="cocoa")
     db1.sh("""mariadb -e "create table notes (what text); insert into notes values ('first')" shop""")
     used = log_names(db2)
