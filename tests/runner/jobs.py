@@ -30,7 +30,7 @@ class Job:
     cwd: str = None
     timeout: float = 4 * 3600
     weight: int = 1  # in lab tests with one cluster
-    is_guest: bool = False
+    is_heavy: bool = False  # can use a whole processor, but only minutes after its start, so the load is no guide
     prefix: str = ""  # for a batch of pytest: the part of a case's name before pytest's node ID
 
     def __post_init__(self):

@@ -152,7 +152,7 @@ class Plan:
                         groups[path, TIMING if is_timing else WAITING][variant + case] = self.key(case, env)
             for (path, kind), keys in groups.items():
                 job = Job(variant + path, ["tests/%s/run" % suite, *PLUGIN, "tests/" + path], kind, keys, needs, lab_environment() | env,
-                          timeout=4 * 3600 if suite == "fresh" else 3000, prefix=variant + suite + "/", is_guest=suite == "guest",
+                          timeout=4 * 3600 if suite == "fresh" else 3000, prefix=variant + suite + "/", is_heavy=suite != "lab",
                           weight=next((weight for start, weight in WEIGHTS.items() if matches(path, [start])), 1))
                 self.jobs.append(job)
                 if self.is_full and suite != "fresh":
@@ -192,7 +192,7 @@ def arrange(jobs, names, results):
             if is_divisible and same[-1] and sum(map(seconds, [*same[-1], name])) > BATCH_SECONDS:
                 same.append({})
             same[-1][name] = job.keys[name]
-        # Few guests run at once, so they begin early. So does a job that has waited for a build.
-        ranked += [((urgency, not job.is_guest, not job.needs, -job.weight * sum(map(seconds, keys))), dataclasses.replace(job, keys=keys))
+        # Few heavy jobs run at once, so they begin early. So does a job that has waited for a build.
+        ranked += [((urgency, not job.is_heavy, not job.needs, -job.weight * sum(map(seconds, keys))), dataclasses.replace(job, keys=keys))
                    for urgency, same in batches.items() for keys in same]
     return [job for _, job in sorted(ranked, key=lambda pair: pair[0])]

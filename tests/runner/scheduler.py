@@ -119,10 +119,10 @@ class Scheduler:
                 and self.load.has_room(share, len(peers) < len(self.running)))
 
     def admit(self):
-        guests = sum(job.is_guest for job in self.running)
+        heavy = sum(job.is_heavy for job in self.running)
         for kind in filter(self.has_room, (WAITING, COMPUTING, TIMING)):
             for job in self.queue:
-                if job.kind == kind and self.ended.issuperset(job.needs) and not (job.is_guest and guests >= CORES):
+                if job.kind == kind and self.ended.issuperset(job.needs) and not (job.is_heavy and heavy >= CORES):
                     self.start(job)
                     break
         for job in self.running:

@@ -8,12 +8,12 @@ import pytest
 
 TESTS = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(TESTS))
-from runner import builds, frozen  # noqa: E402
+from runner import builds, frozen, plan  # noqa: E402
 from runner.jobs import TIMING, WAITING, Job  # noqa: E402
 from runner.keys import Keys  # noqa: E402
 from runner.plan import arrange  # noqa: E402
 from runner.results import Results, append, count_output  # noqa: E402
-from runner.scheduler import Scheduler  # noqa: E402
+from runner.scheduler import CORES, Scheduler  # noqa: E402
 
 summarize = runpy.run_path(str(TESTS / "all"))["summarize"]
 CASES = """
@@ -70,6 +70,25 @@ def test_failed_build_timeout_and_missing_program_are_failures():
 def test_timing_jobs_run_after_the_others():
     results = run(Job("timing", ["test", "-e", "built"], TIMING), Job("build", ["sh", "-c", "sleep 0.3; touch built"]))
     assert results.latest["timing"]["passed"]
+
+
+@pytest.mark.parametrize("suite", ["guest", "fresh"])
+def test_heavy_jobs_are_limited_although_the_machine_looks_idle(monkeypatch, suite):
+    def add_jobs(self):
+        for number in range(2 * CORES):
+            self.add_pytest("%d/" % number, [suite])
+        self.add_pytest("", ["lab"])
+
+    monkeypatch.setattr(plan, "collect", lambda name: {name + "/test_a.py::test": False})
+    monkeypatch.setattr(plan.Plan, "add_check", add_jobs)
+    monkeypatch.setattr(plan.Plan, "key", lambda *_: "key")
+    monkeypatch.setattr(Job, "start", lambda *_: None)
+    monkeypatch.setattr(Scheduler, "has_room", lambda *_: True)
+    scheduler = Scheduler(Results("record"), "log-")
+    scheduler.queue = plan.Plan("check", None).jobs
+    for _ in range(len(scheduler.queue)):
+        scheduler.admit()
+    assert [job.name for job in scheduler.running[CORES:]] == ["lab/test_a.py"]
 
 
 def test_result_records_the_processor_pressure():
