@@ -14,6 +14,7 @@ CORES = int(os.environ.get("JOBS") or len(os.sched_getaffinity(0)))
 LOAD = float(os.environ.get("LOAD") or 70) / 100
 # No job of a kind starts above this share of the processors, or above this sum of the weights.
 LIMITS = {WAITING: (LOAD, 12 * CORES), TIMING: (LOAD * 0.6, 4 * CORES)}
+HEAVY_WEIGHT_PER_CORE = 4
 SETTLE_SECONDS = 3 / CORES  # until the load of a new job shows
 FREE_KIB = 2 << 20
 PRESSURE_PERCENT = 55
@@ -118,11 +119,14 @@ class Scheduler:
         return (weight < most and time.monotonic() > peers[-1].began + SETTLE_SECONDS * peers[-1].weight
                 and self.load.has_room(share, len(peers) < len(self.running)))
 
+    def fits_beside_heavy_jobs(self, job):
+        weight = sum(other.weight for other in self.running if other.is_heavy)
+        return not job.is_heavy or weight == 0 or weight + job.weight <= HEAVY_WEIGHT_PER_CORE * CORES
+
     def admit(self):
-        heavy = sum(job.is_heavy for job in self.running)
         for kind in filter(self.has_room, (WAITING, COMPUTING, TIMING)):
             for job in self.queue:
-                if job.kind == kind and self.ended.issuperset(job.needs) and not (job.is_heavy and heavy >= CORES):
+                if job.kind == kind and self.ended.issuperset(job.needs) and self.fits_beside_heavy_jobs(job):
                     self.start(job)
                     break
         for job in self.running:

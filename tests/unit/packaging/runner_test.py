@@ -13,7 +13,7 @@ from runner.jobs import TIMING, WAITING, Job  # noqa: E402
 from runner.keys import Keys  # noqa: E402
 from runner.plan import arrange  # noqa: E402
 from runner.results import Results, append, count_output  # noqa: E402
-from runner.scheduler import CORES, Scheduler  # noqa: E402
+from runner.scheduler import Scheduler  # noqa: E402
 
 summarize = runpy.run_path(str(TESTS / "all"))["summarize"]
 CASES = """
@@ -72,13 +72,14 @@ def test_timing_jobs_run_after_the_others():
     assert results.latest["timing"]["passed"]
 
 
-@pytest.mark.parametrize("suite", ["guest", "fresh"])
-def test_heavy_jobs_are_limited_although_the_machine_looks_idle(monkeypatch, suite):
+@pytest.mark.parametrize("suite, cores, expected", [("guest", 2, 2), ("fresh", 1, 1), ("fresh", 2, 1), ("fresh", 3, 2)])
+def test_heavy_jobs_are_limited_although_the_machine_looks_idle(monkeypatch, suite, cores, expected):
     def add_jobs(self):
-        for number in range(2 * CORES):
+        for number in range(4):
             self.add_pytest("%d/" % number, [suite])
         self.add_pytest("", ["lab"])
 
+    monkeypatch.setattr("runner.scheduler.CORES", cores)
     monkeypatch.setattr(plan, "collect", lambda name: {name + "/test_a.py::test": False})
     monkeypatch.setattr(plan.Plan, "add_check", add_jobs)
     monkeypatch.setattr(plan.Plan, "key", lambda *_: "key")
@@ -88,7 +89,7 @@ def test_heavy_jobs_are_limited_although_the_machine_looks_idle(monkeypatch, sui
     scheduler.queue = plan.Plan("check", None).jobs
     for _ in range(len(scheduler.queue)):
         scheduler.admit()
-    assert [job.name for job in scheduler.running[CORES:]] == ["lab/test_a.py"]
+    assert [job.name for job in scheduler.running[expected:]] == ["lab/test_a.py"]
 
 
 def test_result_records_the_processor_pressure():
