@@ -94,7 +94,8 @@ static int exec_child(void *argument)
         _exit(EXIT_EXEC_FAILED);
 }
 
-static void *run_spawn_thread(void *argument)
+/* AddressSanitizer would move `stack` out of the thread's stack, and then warn when a child exits on it. */
+[[gnu::no_sanitize_address]] static void *run_spawn_thread(void *argument)
 {
         struct async_spawn *spawn = argument;
         alignas(16) char stack[CHILD_STACK_SIZE];
