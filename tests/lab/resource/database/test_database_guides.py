@@ -136,7 +136,7 @@ def start_mariadb(play):
         pytest.skip(missing("mariadb"))
     require("mariadb-binlog", "mariadb-admin")
     install_mariadb(play.server["db1"], "flush privileges;\ncreate database shop;\ncreate user shop;\ngrant all on shop.* to shop;\n"
-                                        "create table shop.orders (what text);\ninsert into shop.orders values ('coffee');")
+                                        "create table shop.orders (what text);\ninsert into shop.orders values ('coffee'), ('tea');")
     install_mariadb(play.server["db2"], "select 1;")
     for step in tutorial.manual_steps("mariadb"):
         lines = [line for line in step.body if not line.startswith(("apt-get", "scp -rp", "systemctl disable"))]
@@ -172,6 +172,6 @@ def test_mariadb(play, incident):
     used |= log_names(db2)
     reader.follow(guide, "haven-replay-binlog")
     rows = db1.sh("mariadb -N -e 'select * from orders; select * from notes' shop").stdout.split()
-    assert rows == ["coffee", "cocoa", "first", "second"]
+    assert rows == ["coffee", "tea", "cocoa", "first", "second"]
     assert "might contain changes that no other node has" in db1.sh("haven events -n 100").stdout
     assert not used & log_names(db2)
