@@ -52,7 +52,8 @@ def test_disks_are_enlarged_and_replaced(lab):
     pair.start(other, "lvremove -y vg0/files; lvcreate -y -Zn -Wn -n files -L 24M vg0; vgmknodes; "
                       "dd if=/dev/zero of=/dev/vg0/files bs=1M count=24 oflag=direct")
     wait_for(lambda: "data-connection-refused" in pair.haven(owner, "health --json", check=False).stdout, 180, pair.story, 1)
-    assert "to %s, because that node's backing disk is too small" % other in pair.haven(owner, "status").stdout
+    cause = "to %s, because that node's backing disk is too small" % other
+    wait_for(lambda: cause in pair.haven(owner, "status").stdout, 30, pair.story, 1)  # The text changes when drbdadm has exited.
     replica.run("lvextend -L 48M vg0/files")
     restart_havend(replica)
     pair.wait_in_step(owner)
