@@ -1,9 +1,16 @@
 """Extracts parts of a node's status."""
+from .clock import wait_for
+from .haven import PATIENCE
+
+
+def wait_for_status(node):
+    """A machine that has just booted might not have started havend yet."""
+    return wait_for(node.status, PATIENCE, "havend answers on " + node.name)
 
 
 def resource(node, name="app", group="web"):
     """What the node's status says of a resource."""
-    found = next(g for g in node.status()["groups"] if g["name"] == group)
+    found = next(g for g in wait_for_status(node)["groups"] if g["name"] == group)
     return next(r for r in found["resources"] if r["name"] == name)
 
 
@@ -13,4 +20,4 @@ def link_states(status, name):
 
 def refused(c, name):
     """{reason: count}"""
-    return {r["reason"]: r["count"] for r in c[name].status()["refused"]}
+    return {r["reason"]: r["count"] for r in wait_for_status(c[name])["refused"]}
