@@ -59,6 +59,7 @@ def test_instance_that_boots_alone_waits_for_the_last_primary(start, remedy):
         assert not calls(c[first], "promote")
     else:
         follow(c, "gamma", "instance-not-promotable", "--accept-loss")
+        assert any(e["text"].startswith("an operator accepted the loss") for e in c["gamma"].events())
         c.wait_group("db", first, names=[first], timeout=120)
         c.power_on(second)
         wait_replica(c, second, text=None)

@@ -280,13 +280,13 @@ static void submit_command(struct core *core, const struct request *request, str
 
 /* Records in the event log which user gave an irreversible command, such as `haven fence`. `action` is the
  * text that follows the user's name. Each such command is recorded before it is carried out, and thus whether
- * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. */
+ * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. A request to move names
+ * no user; the entry of the command itself does. */
 static void log_irreversible_command(struct core *core, const struct request *request, const char *action)
 {
         char text[160];
 
-        text_format(text, sizeof(text), "%s %s", request->text[0] ? request->text : "an unknown user",
-                    action);
+        text_format(text, sizeof(text), "%s %s", request->text[0] ? request->text : "an operator", action);
         core_log_event(core, "order", CODE_COMMAND_RECEIVED, request->node, 0, text);
 }
 
