@@ -203,6 +203,10 @@ int data_invalidate_replica(struct data_context *d);
  * following hold: the data was DATA_REPLICA_VERIFIED before, it is complete again, and any writes that it has
  * lost existed on no other node. Returns 0 or a negative errno. */
 int data_revalidate_replica(struct data_context *d);
+/* If haven-core does not permit marking the data now, records that a later permission refers to a later entry
+ * into the synchronous set (`seen_out`). An engine must call this for empty data that its server can fill,
+ * and make synchronous, between two inspections. */
+void data_note_marking_withheld(struct data_context *d);
 
 /* Starts a background child process (a job), whose output is collected in d->job.output_tail. `argv[0]` must
  * be an absolute path. `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a

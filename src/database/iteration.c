@@ -152,6 +152,14 @@ int data_revalidate_replica(struct data_context *d)
         return epoch_is_none(before.epoch) ? 0 : data_marker_write(&d->settings, &d->persistent, &before);
 }
 
+void data_note_marking_withheld(struct data_context *d)
+{
+        if (!d->has_desired || d->desired.mark || d->persistent.seen_out)
+                return;
+        d->persistent.seen_out = true;
+        data_save_persistent_state(d);
+}
+
 /* A promotion must be recorded in the state file. The write is repeated here until it succeeds. */
 static void warn_if_state_is_unwritable(struct data_context *d)
 {
@@ -298,10 +306,8 @@ static void update_data_marker_file(struct data_context *d)
         if (w->mark && w->begin != DATA_START_VERIFIED && !epoch_equal(w->epoch, d->persistent.led))
                 return;
         if (!w->mark) {
-                if (d->observed.data != DATA_REPLICA_VERIFIED && !d->persistent.seen_out) {
-                        d->persistent.seen_out = true;
-                        data_save_persistent_state(d);
-                }
+                if (d->observed.data != DATA_REPLICA_VERIFIED)
+                        data_note_marking_withheld(d);
         } else if (!data_belongs_to_group(d)) {
                 if (d->observed.data == DATA_REPLICA_STALE && !d->persistent.unproven)
                         data_invalidate_replica(d);

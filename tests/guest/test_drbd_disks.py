@@ -1,4 +1,4 @@
-"""DRBD on backing disks that are enlarged or replaced."""
+"""DRBD on backing disks that are new, enlarged or replaced."""
 import pytest
 
 from guest.drbd_pair import LVM, Pair, restart_havend
@@ -10,10 +10,33 @@ pytestmark = pytest.mark.skipif(why_not() is not None or not LVM, reason=str(why
 # A guest loses /var/lib/drbd at a reboot, unlike a real machine.
 SAVE = "cp -a /var/lib/drbd /var/lib/lab/ && sync"
 RESTORE = "cp -a /var/lib/lab/drbd/. /var/lib/drbd"
+# Delays the first promotion until /run/released exists.
+HOLD_PROMOTION = """real=$(readlink -f $(command -v drbdadm)); mv $real /tmp/drbdadm
+cat >$real <<'END'; chmod +x $real
+#!/bin/sh
+case $* in *" primary "*) [ -e /run/released ] || : >/run/held; until [ -e /run/released ]; do sleep 0.2; done; esac
+exec /tmp/drbdadm "$@"
+END"""
 
 
 def device_mib(guest):
     return int(guest.run("cat /sys/block/drbd0/size").stdout) / 2048
+
+
+def test_blank_disk_that_is_filled_between_two_inspections_can_take_over(lab):
+    pair = Pair(lab, first=HOLD_PROMOTION, dead="20s")
+    alpha, beta = pair.guests.values()
+    wait_for(lambda: alpha.run("test -e /run/held", check=False).returncode == 0
+             and beta.run("grep -qE 'cs:(WFConnection|Connected)' /proc/drbd", check=False).returncode == 0, 180, pair.story, 0.5)
+    beta.run("pkill -STOP -x haven-data; : >/run/released")
+    alpha.run(": >/run/released")
+    pair.wait_on("alpha")
+    pair.wait_in_step("alpha")
+    beta.run("pkill -CONT -x haven-data")
+    wait_for(lambda: {"node": "beta", "code": "eligible"} in pair.status("alpha")["eligibility"], 60, pair.story, 0.5)
+    assert not [name for name in pair.guests if "replica-out-of-sync" in pair.haven(name, "events --json").stdout], pair.story()
+    pair.haven("alpha", "move files beta")
+    pair.wait_on("beta")
 
 
 def test_disks_are_enlarged_and_replaced(lab):

@@ -272,6 +272,8 @@ static void report_device_state(struct data_context *d, const struct drbd_engine
                            : starting             ? DATA_ROLE_STARTING
                                                   : DATA_ROLE_PRIMARY;
         d->observed.data = classify_local_data(d, drbd);
+        if (d->observed.data == DATA_REPLICA_EMPTY)
+                data_note_marking_withheld(d);
         if (d->observed.data == DATA_REPLICA_STALE && drbd->state.disk == DRBD_DISK_DETACHED)
                 handle_disk_failure(d, drbd);
         if (drbd->setup.peer != DATA_NO_NODE)

@@ -12,7 +12,7 @@ from . import Guest
 from .rows import database
 
 CONFIG = """
-cluster lab { key = /run/key  heartbeat = 300ms  dead = 5s }
+cluster lab { key = /run/key  heartbeat = 300ms  dead = %(dead)s }
 node alpha { address = {%(alpha)s} }
 node beta { address = {%(beta)s} }
 %(witness)s
@@ -39,7 +39,7 @@ WHO_WAITS = "ps -eLo pid,stat,wchan:30,args | awk '$2 ~ /^[DZT]/ || /haven/'; gr
 class Pair:
     """alpha and beta, each with a disk to be copied and one that keeps what haven remembers."""
 
-    def __init__(self, lab, size="64M", first=":"):
+    def __init__(self, lab, size="64M", first=":", dead="5s"):
         self.lab, self.guests = lab, {}
         for name in ("alpha", "beta"):
             data, state = (os.path.join(lab.directory, name + suffix) for suffix in (".data", ".state"))
@@ -59,7 +59,7 @@ class Pair:
             self.write(g, "haven.conf", CONFIG % {
                 "alpha": self.guests["alpha"].address6["front"], "beta": self.guests["beta"].address6["front"],
                 "witness": witness.arbiter(), "floating": lab.floating(), "database": database("/guest-data"), "disk": DISK,
-                "keep": "yes" if LVM else "no"})
+                "keep": "yes" if LVM else "no", "dead": dead})
         for name in self.guests:
             self.start(name, "%s\n%s init -n %s --state-dir /var/lib/lab/haven" % (first.replace("NODE", name), haven_program(), name))
 
