@@ -24,6 +24,7 @@ def device_mib(guest):
 
 
 def test_blank_disk_that_is_filled_between_two_inspections_can_take_over(lab):
+    """The long failure timeout keeps the primary from removing the replica while the test has stopped its haven-data."""
     pair = Pair(lab, first=HOLD_PROMOTION, dead="20s")
     alpha, beta = pair.guests.values()
     wait_for(lambda: alpha.run("test -e /run/held", check=False).returncode == 0
