@@ -2,6 +2,7 @@
 import json
 
 from .clock import wait_for
+from .status import wait_for_status
 
 
 def codes(node):
@@ -24,6 +25,7 @@ def wait_event(node, *words):
 
 def told(node, *words):
     """As matching_events(), but searches the last 1000 events as `haven events` prints them."""
+    wait_for_status(node)
     lines = node.haven("events", "--json", "-n", "1000").stdout.splitlines()
     texts = [" ".join(str(v) for v in json.loads(line).values()) for line in lines if line.startswith("{")]
     return [t for t in texts if all(w in t for w in words)]
