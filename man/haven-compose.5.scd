@@ -66,7 +66,8 @@ since the last hang or move.
 After a restart of the engine, haven at once starts the containers that their restart policies would have started.
 
 An engine that hangs or is stopped causes no action while the containers run and the group's checks pass. Otherwise the group moves after a
-minute. The engine is also the containers' name server, so give the group a check.
+minute. The engine is also the containers' name server, so give the group a check. An engine that is only slow to start a container has the
+whole *start-timeout*.
 
 # PATHS
 

@@ -298,6 +298,29 @@ def test_habits_and_failed_containers(debian):
             habit(pair)
 
 
+# --- A slow engine ---
+
+# Docker finds this before its own runtime. It delays one container.
+SLOW_RUNTIME = """#!/bin/sh
+case " $* " in *" create "*) rm /run/delay 2>/dev/null && sleep 90;; esac
+PATH=/usr/sbin:/usr/bin exec runc "$@"
+"""
+
+
+def test_container_that_takes_long_to_start(debian):
+    """Compose 1 normally gives up after 60 s. Docker also answers no question about the container while it starts it."""
+    pair = Pair(debian)
+    with pair.guarded():
+        hand_over(pair)
+        pair.web2.write("/usr/local/sbin/runc", SLOW_RUNTIME)
+        pair.web2.sh("chmod +x /usr/local/sbin/runc; touch /run/delay")
+        pair.web1.sh("haven move shop web2", timeout=900)
+        pair.web2.sh("test ! -e /run/delay")
+        pair.wait_served(pair.web2)
+        assert [event for machine in pair.nodes for event in pair.events(machine)
+                if event["kind"] == "group-failed" or "Docker does not answer" in event["text"]] == []
+
+
 # --- A unit that runs Compose ---
 
 UNIT = """[Service]

@@ -24,6 +24,8 @@
 #define COMPOSE_TIMEOUT span_s(120)
 /* Version 1 prints only YAML. It is a Python program, so this module is installed. */
 #define YAML_TO_JSON "import json, sys, yaml; json.dump(yaml.safe_load(sys.stdin), sys.stdout, default=str)"
+/* Version 1 would wait only 60 s for the engine. This is the longest `start-timeout`, so that the setting decides. */
+#define PATIENCE_VARIABLE "COMPOSE_HTTP_TIMEOUT=3600"
 
 static char output[OUTPUT_SIZE];
 
@@ -66,8 +68,8 @@ void compose_build_command(const json_t *project, char *const *words, struct com
         const char *first = get_first_file(project);
         char **word = ret_command->argv;
 
-        *ret_command = (struct compose_command){
-                .env = {CHILD_PATH_VARIABLE, "LC_ALL=C.UTF-8", "HOME=/root", ret_command->directory}};
+        *ret_command = (struct compose_command){.env = {CHILD_PATH_VARIABLE, "LC_ALL=C.UTF-8", "HOME=/root",
+                                                        PATIENCE_VARIABLE, ret_command->directory}};
         text_format(ret_command->directory, sizeof(ret_command->directory), "PWD=%.*s",
                     (int)(strrchr(first, '/') - first), first);
         *word++ = (char *)json_get_string(project, "program");

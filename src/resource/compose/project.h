@@ -28,7 +28,7 @@ json_t *compose_stamp_inputs(const json_t *project, char *const *files);
 /* A command line and its environment. The strings belong to the arguments of compose_build_command(). */
 struct compose_command {
         char *argv[COMPOSE_SERVICES_MAX + 40];
-        char *env[5];
+        char *env[6];
         char directory[300];
 };
 /* `words` is a NULL-terminated list, such as {"config", NULL}. */

@@ -137,6 +137,15 @@ static void disable_restart_policies(const struct watcher *w)
         }
 }
 
+/* The engine describes no container while it starts that one, which can take long on a slow machine (V10). */
+static bool is_engine_busy(const struct watcher *w)
+{
+        if (!w->up.pid)
+                return false;
+        auto_docker_reply reply = docker_call("HEAD /_ping", NULL, DOCKER_TIMEOUT);
+        return reply.status != 0;
+}
+
 static void refresh_containers(struct watcher *w, struct schedule *s)
 {
         instant began = instant_now();
@@ -145,9 +154,12 @@ static void refresh_containers(struct watcher *w, struct schedule *s)
                 subscribe(w, s);
         json_t *fresh = s->events == -1 ? NULL : docker_inspect_project(w->name, w->engine_error);
         s->refresh_at = instant_add(instant_now(), fresh ? REFRESH_INTERVAL : span_s(1));
-        if ((w->engine_lost_at.us == INSTANT_NEVER.us) != (fresh != NULL))
+        bool is_alive = fresh || is_engine_busy(w);
+        if ((w->engine_lost_at.us == INSTANT_NEVER.us) != is_alive)
                 s->assess_at = INSTANT_LONG_AGO;
-        w->engine_lost_at = fresh ? INSTANT_NEVER : instant_min(w->engine_lost_at, began);
+        w->engine_lost_at = is_alive ? INSTANT_NEVER : instant_min(w->engine_lost_at, began);
+        if (is_alive && repair_is_starting(w)) /* No container is judged before Compose has ended. */
+                w->engine_error[0] = '\0';
         if (!fresh)
                 return;
         json_decref(w->containers);
