@@ -311,6 +311,7 @@ struct trash {
         /* total space in use, and the part of it that was added since the last recount began */
         struct trash_usage used, added;
         int64_t recount_ns;
+        bool is_counted; /* `used` includes the entries that the directory had when it was opened */
         /* no file in the trash was deleted before this time; INT64_MAX if the trash is empty */
         int64_t oldest_ns;
 
@@ -450,12 +451,23 @@ static bool count_entry_usage(void *user, const struct trash_entry *e)
         return true;
 }
 
-/* Recounts the used space without holding the lock. Files that are added in the meantime may be counted
- * twice, which errs on the safe side. */
+/* Replaces the running account by `total`, the result of a walk, and the entries that were added during it. */
+static void adopt_count(struct trash *t, const struct trash_usage *total)
+{
+        usage_clear(&t->used);
+        t->used = *total;
+        t->used.bytes += t->added.bytes;
+        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
+                add_to_share(&t->used.share[i], t->added.share[i].bytes, t->added.share[i].oldest_minute);
+        t->is_counted = t->recount_ns != 0; /* Another directory may have been opened during the walk. */
+}
+
+/* Recounts the used space without holding the lock. If entries are added or removed in the meantime, the
+ * result can be too high. It then replaces the running account only if that is even higher, or incomplete. */
 static void recount_used_space_if_due(struct trash *t)
 {
         pthread_mutex_lock(&t->lock);
-        int64_t now = clock_now_ns(CLOCK_REALTIME);
+        int64_t now = clock_now_ns(CLOCK_REALTIME), before = t->used.bytes;
         auto_close int dir = t->dir != -1 && now >= t->recount_ns ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0) : -1;
         if (dir != -1) {
                 t->recount_ns = now + RECOUNT_INTERVAL_NS;
@@ -467,11 +479,9 @@ static void recount_used_space_if_due(struct trash *t)
         struct trash_usage total = {0};
         (void)trash_walk(dir, "", "", count_entry_usage, &total);
         LOCK_SCOPE(&t->lock);
-        usage_clear(&t->used);
-        t->used = total;
-        t->used.bytes += t->added.bytes;
-        for (size_t i = 0; i < TRASH_SHARE_COUNT; i++)
-                add_to_share(&t->used.share[i], t->added.share[i].bytes, t->added.share[i].oldest_minute);
+        bool is_exact = t->added.bytes == 0 && t->used.bytes == before;
+        if (is_exact || !t->is_counted || total.bytes + t->added.bytes < t->used.bytes)
+                adopt_count(t, &total);
         t->skip_through[0] = t->minute[0] = '\0';
         t->oldest_ns = 0;
         queue_clear(&t->queue);
@@ -549,6 +559,7 @@ struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
 static void attach_to_tree(struct trash *t, const struct mirror_tree *tree, bool create)
 {
         auto_close int dir = tree->root == -1 ? -1 : trash_open(tree, create);
+        char oldest[TRASH_GENERATION_SIZE];
         struct stat old, new;
 
         if (dir < 0 && t->dir == -1)
@@ -559,6 +570,7 @@ static void attach_to_tree(struct trash *t, const struct mirror_tree *tree, bool
         cleanup_close(&t->dir);
         t->dir = dir < 0 ? -1 : take_fd(&dir);
         usage_clear(&t->used);
+        t->is_counted = t->dir != -1 && !trash_find_next_generation(t->dir, "", oldest);
         t->recount_ns = t->oldest_ns = 0;
         t->skip_through[0] = t->minute[0] = '\0';
         queue_clear(&t->queue);

@@ -6,7 +6,9 @@
 
 #include <errno.h>
 #include <pwd.h>
+#include <stdatomic.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <time.h>
 #include <unistd.h>
@@ -78,6 +80,34 @@ static void deletions_in_one_site_spare_the_files_of_another(void **state)
         flood("second", 33);
         sh(0, "cd " KEPT "; test -e */small/index; test -e */large/f47; test -e */second/f47");
         check_limit();
+}
+
+static atomic_bool holds_count, is_count_held;
+
+/* The thread that counts the used space calls this for each directory. */
+ssize_t held_fgetxattr(int fd, const char *name, void *value, size_t size) __asm__("__wrap_fgetxattr");
+
+ssize_t held_fgetxattr(int fd, const char *name, void *value, size_t size)
+{
+        while (holds_count && gettid() != getpid()) {
+                is_count_held = true;
+                usleep(1000);
+        }
+        return syscall(SYS_fgetxattr, fd, name, value, size);
+}
+
+static void files_that_arrive_during_a_count_are_charged_once(void **state)
+{
+        sh(0, "echo page >index; head -c 640K /dev/urandom >first");
+        holds_count = true;
+        assert_true(keep("index"));
+        for (int i = 0; i < 60000 && !is_count_held; i++)
+                usleep(1000);
+        assert_true(is_count_held && keep("first"));
+        holds_count = false;
+        sh(0, "head -c 256K /dev/urandom >second");
+        assert_true(keep("second"));
+        sh(0, "cd " KEPT "; test -e */index; test -e */first; test -e */second");
 }
 
 static void a_large_file_does_not_displace_smaller_shares(void **state)
@@ -278,6 +308,7 @@ int main(int argc, char **argv)
         const struct CMUnitTest tests[] = {
                 KEEPING(deletions_of_one_user_spare_the_files_of_another),
                 KEEPING(deletions_in_one_site_spare_the_files_of_another),
+                KEEPING(files_that_arrive_during_a_count_are_charged_once),
                 KEEPING(a_large_file_does_not_displace_smaller_shares),
                 KEEPING(a_deleted_directory_outlasts_the_files_of_its_share),
                 KEEPING(the_directories_of_a_kept_file_keep_their_attributes),

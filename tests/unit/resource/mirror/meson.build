@@ -12,9 +12,10 @@ if sqlite.found() and zstd.found() and xxhash.found()
     test('mirror-' + name, program, timeout: 120, suite: 'costly')
   endforeach
   foreach name : ['scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'lag', 'exclude', 'attributes',
-                  'resume', 'untrusted', 'kept', 'delays']
+                  'resume', 'untrusted', 'delays']
     test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120)
   endforeach
+  test('mirror-kept', executable('test-mirror-kept', 'kept_test.c', dependencies: scene, link_args: '-Wl,--wrap=fgetxattr'), timeout: 120)
   test('mirror-damage', executable('test-mirror-damage', 'damage_test.c', dependencies: scene,
                                    link_args: '-Wl,--wrap=renameat2,--wrap=pread64,--wrap=__pread64_chk,--wrap=syncfs,--wrap=fgetxattr'),
        timeout: 120)
