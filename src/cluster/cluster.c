@@ -580,6 +580,15 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
         return 0;
 }
 
+void cluster_record_added_group(struct cluster *c, const struct cluster_event *event,
+                                struct cluster_output *ret_output)
+{
+        assert(event->type == CLUSTER_EV_ELIGIBILITY);
+        begin_step(c, event->now, ret_output);
+        ownership_handle_event(c, event);
+        assert(ret_output->action_count == 0);
+}
+
 /* Forgets what the group's former resources have caused. A node that was not ready for them remains degraded. */
 static void forget_replaced_resources(struct cluster *c, uint8_t g, struct assignment *a)
 {

@@ -416,6 +416,11 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
  *  - A group that was removed earlier is still being stopped (groups/unconfigured.c).
  *  - The existing locks do not fit next to the new groups, or one of them has the ID of a new group. */
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *settings);
+/* Records the first CLUSTER_EV_ELIGIBILITY of a group that cluster_reconfigure() has just added. Unlike cluster_step(),
+ * it decides nothing and sends nothing, because the other added groups still count as eligible. *ret_output gets only
+ * log entries. */
+void cluster_record_added_group(struct cluster *c, const struct cluster_event *event,
+                                struct cluster_output *ret_output);
 /* Returns whether any part of the group with this ID (not index) may be running on this node. */
 bool cluster_holds_group(const struct cluster *c, uint32_t group);
 /* Returns whether the group with this index is parked: this node has released it, but keeps its frozen

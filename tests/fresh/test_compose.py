@@ -314,11 +314,10 @@ def test_container_that_takes_long_to_start(debian):
         hand_over(pair)
         pair.web2.write("/usr/local/sbin/runc", SLOW_RUNTIME)
         pair.web2.sh("chmod +x /usr/local/sbin/runc; touch /run/delay")
-        known = {machine.name: len(pair.events(machine)) for machine in pair.nodes}
         pair.web1.sh("haven move shop web2", timeout=900)
         pair.web2.sh("test ! -e /run/delay")
         pair.wait_served(pair.web2)
-        assert [event for machine in pair.nodes for event in pair.events(machine)[known[machine.name]:]
+        assert [event for machine in pair.nodes for event in pair.events(machine)
                 if event["kind"] == "group-failed" or "Docker does not answer" in event["text"]] == []
 
 

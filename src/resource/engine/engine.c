@@ -596,6 +596,11 @@ bool engine_examine(struct engine *e, int group, instant failing_since)
         return is_busy;
 }
 
+bool engine_explain_ineligibility(const struct engine *e, int group, char *text, size_t size)
+{
+        return group_explain_ineligibility(engine_group(e, group), text, size);
+}
+
 bool engine_lacks_usable_data(const struct engine *e, int group)
 {
         const struct resource_group *g = engine_group(e, group);

@@ -290,6 +290,8 @@ bool engine_is_stopping(const struct engine *e);
 /* Announces the group's virtual IPs on the network again. Also adds or withdraws the group's anycast
  * addresses, depending on the result of its health checks. */
 void engine_announce_addresses(struct engine *e, int group);
+/* Returns true if a resource makes this node ineligible for the group, and then writes the reason. */
+bool engine_explain_ineligibility(const struct engine *e, int group, char *text, size_t size);
 /* Returns true if this node is ineligible for the group because its local data is not usable. That data can
  * be a mirrored directory, a director's ldirectord file, or a database replica. */
 bool engine_lacks_usable_data(const struct engine *e, int group);

@@ -10,6 +10,7 @@
 #include "daemon/core/config/loader.h"
 #include "daemon/core/control/detach.h"
 #include "daemon/core/core.h"
+#include "daemon/core/group/health.h"
 #include "daemon/core/group/verification.h"
 #include "daemon/core/monitoring/watch.h"
 #include "daemon/core/problems/problems.h"
@@ -292,6 +293,7 @@ struct config *core_apply_config(struct core *core, struct config *fresh, const 
                         strerror(-error));
                 abort();
         }
+        core_health_record_added_groups(core, old);
         core_lease_gate_configure(core, old);
         core_addresses_reload(core);
         core_control_socket_reload(core);

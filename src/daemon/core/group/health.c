@@ -92,7 +92,8 @@ static void report_eligibility(struct core *core, int group, const char *ended)
         core_dispatch_event(core, &event);
 }
 
-void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text)
+static void store_obstacle(struct core *core, int group, enum obstacle obstacle, bool present,
+                           const char *text)
 {
         struct group_obstacles *o = &core->started[group].obstacles;
         char **stored = &o->text[obstacle];
@@ -103,7 +104,31 @@ void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, boo
                 free(*stored);
                 *stored = present ? strdup(text) : NULL;
         }
+}
+
+void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text)
+{
+        store_obstacle(core, group, obstacle, present, text);
         report_eligibility(core, group, text);
+}
+
+void core_health_record_added_groups(struct core *core, const struct config *old)
+{
+        char text[2 * CLUSTER_TEXT_SIZE];
+
+        for (int g = 0; g < (int)core->config->group_count; g++) {
+                if (core_group_index(old, core->config->group[g].id) >= 0 ||
+                    !engine_explain_ineligibility(core->engine, g, text, sizeof(text)))
+                        continue;
+                store_obstacle(core, g, OBSTACLE_RESOURCE, true, text);
+                core->started[g].obstacles.reported = rate_eligibility(core, g);
+                struct cluster_event event =
+                        obstacles_make_event(core->started[g].obstacles.reported, (uint8_t)g, text);
+                event.now = instant_now();
+                cluster_record_added_group(core->cluster, &event, &core->output);
+                for (uint8_t i = 0; i < core->output.log_count; i++)
+                        core_log_cluster_event(core, &core->output.log[i]);
+        }
 }
 
 void core_obstacles_free(struct group_obstacles *obstacles)

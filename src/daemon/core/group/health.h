@@ -10,6 +10,9 @@
  * the obstacle, or why it has ended. The call is idempotent. */
 void core_set_obstacle(struct core *core, int group, enum obstacle obstacle, bool present, const char *text);
 bool core_has_obstacle(const struct core *core, int group, enum obstacle obstacle);
+/* Records the objections of the resources of groups that a reload has added. Otherwise, the next event would assign such
+ * a group to this node, where its start would fail. */
+void core_health_record_added_groups(struct core *core, const struct config *old);
 /* Frees the texts of a group that is no longer configured. */
 void core_obstacles_free(struct group_obstacles *obstacles);
 

@@ -317,6 +317,8 @@ void group_apply_queued_reload(struct resource_group *g);
 /* Gives up starting or recovering the group (resource_events.c). If the group was never fully started, its
  * resources are stopped again. Otherwise the recovery is marked as failed, and `g->reason` is reported. */
 void group_abandon_start_or_recovery(struct resource_group *g);
+/* As engine_explain_ineligibility(). */
+bool group_explain_ineligibility(const struct resource_group *g, char *text, size_t size);
 /* These two return whether any of the group's present resources has reported that condition. */
 bool group_is_ineligible(const struct resource_group *g);
 bool group_is_less_preferred(const struct resource_group *g);

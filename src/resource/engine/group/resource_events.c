@@ -2,7 +2,6 @@
  * leads to a restart on this node; group.c then runs the steps. */
 #include "resource/engine/group/group_internal.h"
 
-#include "base/path.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -23,20 +22,28 @@ bool group_is_ineligible(const struct resource_group *g)
         return find_ineligible_resource(g);
 }
 
+bool group_explain_ineligibility(const struct resource_group *g, char *text, size_t size)
+{
+        const struct resource *r = find_ineligible_resource(g);
+
+        if (r && r->ineligible_message[0])
+                text_copy(text, size, r->ineligible_message);
+        else if (r)
+                text_format(text, size, "%s %s has not been examined yet", r->ops->name, r->config.name);
+        return r;
+}
+
 /* The node stays ineligible while another resource objects, and that objection becomes the explanation. */
 static void on_resource_eligible(struct resource_group *g, const struct resource *r, const char *message)
 {
-        const struct resource *other = find_ineligible_resource(g);
+        char objection[sizeof(r->ineligible_message)];
 
-        if (!other) {
+        if (!group_explain_ineligibility(g, objection, sizeof(objection))) {
                 group_send_report(g, ENGINE_ELIGIBLE, message);
                 return;
         }
         group_report_info(g, r->config.kind, message);
-        group_send_report(g, ENGINE_INELIGIBLE,
-                          other->ineligible_message[0] ? other->ineligible_message
-                                                       : PATH_FORMAT("%s %s has not been examined yet",
-                                                                     other->ops->name, other->config.name));
+        group_send_report(g, ENGINE_INELIGIBLE, objection);
 }
 
 bool group_is_less_preferred(const struct resource_group *g)

@@ -120,3 +120,19 @@ def test_running_group_does_not_wait_for_an_offline_node(cluster):
     wait_for(lambda: [r["state"] for r in s.group("beta")["resources"]] == ["started"] * 2, PATIENCE, s.texts, 0.2)
     s.c.power_on("alpha")
     check_files(s, in_use)
+
+
+@pytest.mark.parametrize("node", ["alpha", "beta"])
+def test_added_groups_start_without_a_failure(cluster, node):
+    """The preferred node has the files of only two of the three new groups. The same change restarts the existing group's process."""
+    homes = {"one": "alpha", "two": "beta", "three": "alpha"}
+    s = Site(cluster, resources=APP, prepare="mkdir %s /mnt/one /mnt/two /mnt/three" % WWW)
+    for name, home in homes.items():
+        s.sh(home, "echo %s >/mnt/%s/file" % (name, name))
+    groups = "".join("group %s {\n nodes = {alpha, beta}\n failback = manual\n mirror /mnt/%s { port = %d }\n}\n" % (name, name, port)
+                     for port, name in enumerate(homes, 7500))
+    s.sh(node, "cat >/mnt/new.conf <<'END'\n%sEND" % (s.c.text.replace("3600", "7200") + groups))
+    s.haven(node, "apply", "/mnt/new.conf")
+    for name, home in homes.items():
+        s.c.wait_group(name, home, timeout=PATIENCE)
+    assert [line for each in s.names for line in s.c[each].log().splitlines() if "group-failed" in line] == []
