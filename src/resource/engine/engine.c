@@ -32,8 +32,8 @@ struct engine {
         /* True while groups are being created; their reports are then not passed to `on_report`. */
         bool creating_groups;
         /* A timer that sends the ENGINE_INELIGIBLE reports that were suppressed while `creating_groups` was
-         * true. */
-        struct loop_timer *deferred_report_timer;
+         * true, and starts haven-sentinel. */
+        struct loop_timer *configuration_timer;
         /* Defers the teardown, because a shutdown usually begins inside the report of the last stop. */
         struct loop_timer *shutdown_timer;
         void (*on_shutdown_done)(void *user);
@@ -107,13 +107,14 @@ static const char *resource_status_detail(const struct resource *r)
         return a ? address_status_text(a) : copy && copy->has_report ? copy->status.text : r->text;
 }
 
-static void report_ineligible_resources(void *user)
+static void finish_configuration(void *user)
 {
         struct engine *e = user;
 
         for (size_t i = 0; i < e->group_count; i++)
                 for (size_t j = 0; j < e->group[i]->count; j++) {
                         const struct resource *r = e->group[i]->resource[j];
+                        sentinel_prepare(r);
                         if (r->ineligible && !config_resource_is_independent(&r->config))
                                 engine_send_report(e->group[i], ENGINE_INELIGIBLE, RESOURCE_NONE,
                                                    resource_get_address(r) ? resource_status_detail(r)
@@ -145,9 +146,9 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
         sentinel_init(&e->context);
         nonlocal_bind_reset_after_crash(&e->context);
         e->creating_groups = true;
-        e->deferred_report_timer = loop_timer_new(setup->loop, report_ineligible_resources, e);
+        e->configuration_timer = loop_timer_new(setup->loop, finish_configuration, e);
         e->shutdown_timer = loop_timer_new(setup->loop, tear_down_groups, e);
-        if (!e->deferred_report_timer || !e->shutdown_timer)
+        if (!e->configuration_timer || !e->shutdown_timer)
                 error = -ENOMEM;
         for (size_t i = 0; i < setup->config->group_count && !error; i++) {
                 error = resource_group_new(&e->context, &setup->config->group[i], e, &e->group[i]);
@@ -160,7 +161,7 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
         }
         e->creating_groups = false;
         e->context.loop_running = true;
-        loop_timer_set(e->deferred_report_timer, SPAN_ZERO);
+        loop_timer_set(e->configuration_timer, SPAN_ZERO);
         *ret_engine = e;
         return 0;
 }
@@ -183,7 +184,7 @@ void engine_free(struct engine *e)
         }
         bgp_daemons_free(&e->context);
         systemd_bus_free(e->context.bus);
-        loop_timer_free(e->deferred_report_timer);
+        loop_timer_free(e->configuration_timer);
         loop_timer_free(e->shutdown_timer);
         free(e);
 }
@@ -435,7 +436,7 @@ int engine_reload(struct engine *e, const struct config *config)
                         result = error;
                 }
         }
-        loop_timer_set(e->deferred_report_timer, SPAN_ZERO);
+        loop_timer_set(e->configuration_timer, SPAN_ZERO);
         return result;
 }
 

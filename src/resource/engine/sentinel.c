@@ -65,6 +65,8 @@ static void start_sentinel(struct resource_context *context)
                                                .cgroup = "",
                                                .timeout = START_TIMEOUT};
 
+        if (context->sentinel.runs || context->sentinel.start)
+                return;
         text_format(pid, sizeof(pid), "%d", getppid());
         text_format(unit, sizeof(unit), "--unit=haven-sentinel-%s", pid);
         int error = action_run(context->setup.loop, &request, on_started, context, &context->sentinel.start);
@@ -79,6 +81,20 @@ void sentinel_init(struct resource_context *context)
                 context->sentinel.program[0] = '\0';
 }
 
+/* Returns NULL unless haven-sentinel has to watch the resource while it runs. */
+static const struct config_group *find_watched_group(const struct resource *r)
+{
+        const struct config_group *g = is_watched(r) ? resource_find_group(r) : NULL;
+
+        return g && !g->everywhere ? g : NULL;
+}
+
+void sentinel_prepare(const struct resource *r)
+{
+        if (find_watched_group(r) && resource_is_allowed_on(r, r->context->setup.self))
+                start_sentinel(r->context);
+}
+
 void sentinel_add_program(struct resource *r, const char *cgroup)
 {
         if (cgroup[0])
@@ -87,11 +103,11 @@ void sentinel_add_program(struct resource *r, const char *cgroup)
 
 void sentinel_add_cgroups(struct resource *r, const char *const *cgroups)
 {
-        const struct config_group *g = is_watched(r) ? resource_find_group(r) : NULL;
+        const struct config_group *g = find_watched_group(r);
         char path[PATH_MAX], lines[SENTINEL_FILE_SIZE] = "";
         size_t n = 0;
 
-        if (!g || g->everywhere)
+        if (!g)
                 return;
         for (; *cgroups; cgroups++)
                 n += text_format(lines + n, sizeof(lines) - n, "%d %s %s\n",
@@ -103,8 +119,7 @@ void sentinel_add_cgroups(struct resource *r, const char *const *cgroups)
         if (error)
                 log_warning("%s %s would keep running if havend hung: cannot write %s: %s", r->ops->name,
                             r->config.name, path, strerror(-error));
-        if (!r->context->sentinel.runs && !r->context->sentinel.start)
-                start_sentinel(r->context);
+        start_sentinel(r->context);
 }
 
 void sentinel_remove_program(const struct resource *r)

@@ -12,6 +12,8 @@ struct resource_context;
 #define SENTINEL_FILE_SIZE 32768
 
 void sentinel_init(struct resource_context *context);
+/* Starts haven-sentinel if this node might run the resource, so that a failover need not do that. */
+void sentinel_prepare(const struct resource *r);
 /* Records the cgroup directory of a program, and starts haven-sentinel if necessary. */
 void sentinel_add_program(struct resource *r, const char *cgroup);
 /* Does the same for a NULL-terminated list of directories. */

@@ -51,6 +51,14 @@ def test_programs_of_a_hung_havend_fall_silent_and_end(lab, servers):
     wait_for(lambda: not alpha.machine.pids("haven-sentinel"), 10, "the sentinel has exited")
 
 
+def test_sentinel_runs_before_the_first_failover(servers):
+    """Its start would otherwise compete with that of the services."""
+    c = servers(arbiter="ping", groups=[GROUP % ("alpha, beta", "")])
+    c.start()
+    for node in c.running():
+        wait_sentinel(node)
+
+
 def test_programs_stay_silent_while_havend_wakes_after_a_failover(servers):
     """haven-core asks systemd to freeze the unit, so a suspended systemd stands for any delay of the freezing."""
     c = servers(arbiter="ping", groups=[GROUP % ("alpha, beta", "")])
