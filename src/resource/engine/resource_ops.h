@@ -102,7 +102,6 @@ struct resource_context {
         struct {
                 char program[512]; /* "" if havend is not a systemd unit. */
                 struct action *start;
-                bool runs;
         } sentinel;                            /* See sentinel.h. */
         struct socket_monitor *socket_monitor; /* NULL until a program runs (hang/monitor.h). */
         uint64_t last_run;

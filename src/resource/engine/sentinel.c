@@ -28,16 +28,19 @@ static const char *format_path(const struct resource *r, char path[static PATH_M
         return resource_state_path(r, PATH_FORMAT(SENTINEL_FILE_PREFIX "%s", getppid(), r->ops->name), path);
 }
 
+/* An earlier haven-core might have started the unit, and an administrator might have stopped it. systemd removes the
+ * file of a stopped unit. */
+static bool has_unit(void)
+{
+        return access(PATH_FORMAT("/run/systemd/transient/haven-sentinel-%d.service", getppid()), F_OK) == 0;
+}
+
 static void on_started(void *user, const struct action_result *result)
 {
         struct resource_context *context = user;
 
         context->sentinel.start = NULL;
-        /* An earlier haven-core might have started the unit. */
-        context->sentinel.runs =
-                action_succeeded(result) ||
-                access(PATH_FORMAT("/run/systemd/transient/haven-sentinel-%d.service", getppid()), F_OK) == 0;
-        if (!context->sentinel.runs)
+        if (!action_succeeded(result) && !has_unit())
                 log_warning(
                         "cannot start haven-sentinel, so the services would keep running if havend hung: systemd-run %s",
                         result->text);
@@ -65,7 +68,7 @@ static void start_sentinel(struct resource_context *context)
                                                .cgroup = "",
                                                .timeout = START_TIMEOUT};
 
-        if (context->sentinel.runs || context->sentinel.start)
+        if (context->sentinel.start || has_unit())
                 return;
         text_format(pid, sizeof(pid), "%d", getppid());
         text_format(unit, sizeof(unit), "--unit=haven-sentinel-%s", pid);

@@ -59,6 +59,18 @@ def test_sentinel_runs_before_the_first_failover(servers):
         wait_sentinel(node)
 
 
+def test_stopped_sentinel_returns_with_the_services(servers):
+    c = servers(arbiter="ping", groups=[GROUP % ("alpha, beta", "")])
+    beta = c["beta"]
+    c.start()
+    c.move_when_fit("web", "alpha")
+    wait_sentinel(beta)
+    beta.sh("systemctl stop 'haven-sentinel-*'")
+    assert not beta.machine.pids("haven-sentinel")
+    c.move_when_fit("web", "beta")
+    wait_sentinel(beta)
+
+
 def test_programs_stay_silent_while_havend_wakes_after_a_failover(servers):
     """haven-core asks systemd to freeze the unit, so a suspended systemd stands for any delay of the freezing."""
     c = servers(arbiter="ping", groups=[GROUP % ("alpha, beta", "")])
