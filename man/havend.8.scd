@@ -127,8 +127,8 @@ cluster mail { key = /etc/haven/mail.key }
 	A cluster to serve, with the absolute path of a copy of its key file.
 
 The witness saves each vote before it sends it, in one file per cluster in _/var/lib/haven-witness_. Without that file, the witness does not
-vote until the leader permits it. That requires more than half of the nodes, and takes about a second. Never restore such a file from a
-backup; delete it instead.
+vote until the leader permits it. That requires more than half of the nodes, and takes about a second after the witness has run for the
+failure timeout. Never restore such a file from a backup; delete it instead.
 
 *haven -s /run/haven/witness.sock status* shows each cluster's last contact, and why messages were rejected.
 

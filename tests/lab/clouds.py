@@ -32,7 +32,6 @@ class Site:
         self.c.start(wait=wait)
         self.client = Prober(self.cloud.client, self.cloud.address, interval=0.02)
         if wait:
-            self.witness.wait_state("lab", "voter")
             self.c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
             if self.c.owner() != "alpha":  # it was late on a busy computer
                 self.c.move_when_fit("web", "alpha")

@@ -94,6 +94,7 @@ class GuestCluster(Cluster):
         self.boot(*self.nodes)
         if wait:
             self.wait_well(timeout)
+            self.wait_witness(timeout)
 
     def boot(self, *names):
         guests = [self.machine(name) for name in names]

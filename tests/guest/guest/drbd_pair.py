@@ -49,7 +49,7 @@ class Pair:
             # Each LVM command locks its memory, and those of haven and of a test can run at the same time.
             self.guests[name] = Guest(lab, name, memory=256, modules=["drbd", "dm-mod", "dm-snapshot", "dm-delay"], disks=[data, state])
             self.guests[name].boot()
-        witness = Witness(lab)
+        witness = self.witness = Witness(lab)
         key = os.path.join(lab.directory, "key")
         run(haven_program(), "keygen", key)
         witness.serve("lab", key)
@@ -90,6 +90,7 @@ class Pair:
         """Who has the group, and the other one; all is well."""
         owner = self.status("alpha")["node"]
         self.wait_in_step(owner)
+        self.witness.wait_state("lab", "voter", 60)
         return owner, "beta" if owner == "alpha" else "alpha"
 
     def story(self):

@@ -277,7 +277,7 @@ class Cluster:
 
     def start(self, wait=True, timeout=30):
         """Key, states, the service, havend everywhere. With `wait`, returns when all nodes are online and every
-        group is started, as each node sees it."""
+        group is started, as each node sees it, and a running witness can vote."""
         if not os.path.exists(self.key_path):
             run(haven_program(), "keygen", self.key_path)
         for node in self.nodes.values():
@@ -287,6 +287,14 @@ class Cluster:
         if wait:
             self.wait_well(timeout)
             self.wait_failback(timeout)
+            self.wait_witness(timeout)
+
+    def wait_witness(self, timeout=30):
+        """Waits until the cluster's witness can vote, if it runs. A new witness gets its vote only after the groups have started
+        (rule 6). Until then, the loss of a node leaves no quorum."""
+        for witness in self.lab.witnesses:
+            if witness.daemon and witness.daemon.alive() and witness.arbiter() in self.text:
+                witness.wait_state("lab", "voter", timeout)
 
     def wait_failback(self, timeout):
         """Where a busy computer made the first node late, "web" has begun on another, and would move in the middle of the test."""

@@ -71,6 +71,7 @@ class Lab:
         self.machines = {}
         self.nodes = []  # machines that take part in the cluster, in order
         self.clients = []
+        self.witnesses = []
         self.outages = {}  # (machine, network) -> [[from, until or None]]: no traffic passes at all
         self.stopping = []  # called before the machines go: watcher, prober
         self.final_checks = []  # called by the fixture after the test

@@ -24,6 +24,7 @@ class Witness:
         self.clusters = {}
         self.wrap = []  # a command that becomes havend, such as env(1) with variables
         self.daemon = None
+        lab.witnesses.append(self)
 
     def arbiter(self):
         return "arbiter witness { address = {%s} }" % ", ".join(self.machine.address.values())

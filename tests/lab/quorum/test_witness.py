@@ -25,7 +25,6 @@ def witnessed(cluster, lab):
         witness.serve("lab", c.key_path)
         witness.start()
         c.start()
-        witness.wait_state("lab", "voter")
         c.wait_status(lambda s: s["quorum"]["survives"].startswith("can tolerate 1 more"), "all votes are there")
         return c
 
@@ -34,6 +33,18 @@ def witnessed(cluster, lab):
 
 def quorum(c, name):
     return c[name].status()["quorum"]
+
+
+def test_started_cluster_with_a_new_witness_survives_a_power_cut(cluster, lab):
+    """The group starts before the witness can vote. Tests rely on c.start() to wait for both."""
+    witness = Witness(lab)
+    c = cluster(arbiter=witness.arbiter(), timing={"heartbeat": "300ms", "dead": "5s"})
+    run(haven_program(), "keygen", c.key_path)
+    witness.serve("lab", c.key_path)
+    witness.start()
+    c.start()
+    c.power_cut("alpha")
+    c.wait_group("web", "beta")
 
 
 @pytest.mark.parametrize("blind", [None, "alpha", "beta"])

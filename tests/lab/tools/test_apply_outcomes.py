@@ -222,7 +222,6 @@ def test_the_key_is_rotated_in_three_calls_with_a_witness(site, lab):
     witness.serve("lab", c.key_path)
     witness.start()
     c.start()
-    witness.wait_state("lab", "voter", 30)
     before, old = c.app(), c.read("alpha", KEY)
     for step, name in enumerate(["alpha", "beta", "alpha"], 1):
         said = c.run(name, "rotate-key").stdout

@@ -68,7 +68,6 @@ def test_backup_completes_at_rest_and_delays_no_role_change(request, lab, tool):
     request.node.haven_clusters = [c]
     c.start(timeout=120)
     wait_primary(c, "alpha")
-    c.witness.wait_state("lab", "voter", timeout=60)
     alpha, beta = c.machines()
     alpha.run("sh", "-c", CLIENTS[engine], input=FILL[engine])
     wait_for(lambda: beta.run("sh", "-c", CLIENTS[engine], input="select count(*) from orders", check=False).stdout == "%d\n" % ROWS,

@@ -74,7 +74,6 @@ def test_large_database_is_copied_and_fails_over(request, lab, engine):
     writer = databases.Writer(lab.add_client(), engine, c.address, interval=0.1, retry=0.2, **ALL_ENGINES[engine].client)
     begun = writer.wait_commit(timeout=60).arrived
     wait_primary(c, "alpha")
-    c.witness.wait_state("lab", "voter", timeout=60)
     copied = now()
 
     c.move_when_fit(GROUP, "beta")

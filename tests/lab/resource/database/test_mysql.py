@@ -45,8 +45,6 @@ def start(make):
         c = make(*arguments, **named)
         c.start(timeout=PATIENCE)
         wait_synchronous(c)
-        if c.witness:  # A new witness does not vote for several failure timeouts.
-            c.witness.wait_state("lab", "voter", timeout=PATIENCE)
         return c
     return one
 

@@ -432,6 +432,7 @@ def hand_over(site, c):
         assert status["groups"][0]["state"] == "blocked"
         wait_for(lambda: c.haven("move", GROUP, "alpha", "--accept-loss", check=False).returncode == 0, WAIT, c.story, 0.5)
     wait_synchronous(c, "alpha")
+    c.wait_witness()
     changed = {name for name, value in site.settings(site.alpha).items() if before[name] != value} - MANAGED
     assert {name for name in changed if "overrides %s = " % name not in said} == set(), said
 
