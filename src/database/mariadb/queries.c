@@ -88,6 +88,10 @@ bool maria_has_reached_sync_start(const struct data_context *d, uint8_t node)
         const struct maria_engine *m = d->engine_state;
         const struct gtid_set *received = &m->peer[node].received;
 
+        /* With another recovery ID, the replica's position belongs to other data, such as that from before a restore.
+         * The replica takes a full copy when it notices, but it may have connected earlier (replication rule K1). */
+        if ((d->desired.may_join >> node & 1) != 0 && !m->peer[node].has_same_recovery_id)
+                return false;
         for (uint8_t i = 0; i < m->sync_start_position.count; i++) {
                 struct gtid g = m->sync_start_position.entry[i];
 

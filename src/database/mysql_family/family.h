@@ -125,7 +125,7 @@ struct maria_peer {
         int wait_events; /* The MYSQL_WAIT_* events that the client library is waiting for. */
         uint64_t started_at, next_poll;
         uint64_t last_response; /* Time of the last response; 0 if there was none on this connection. */
-        /* The next six fields are valid if the peer is a replica. */
+        /* The next fields are valid if the peer is a replica. */
         struct gtid_set received;
         /* MariaDB: how far the replica has read the local binary log; "" if it replicates from another server. */
         char read_file[256];
@@ -134,6 +134,9 @@ struct maria_peer {
         uint64_t local_position;
         uint32_t behind_seconds;
         bool is_receiving;
+        /* MariaDB: during its present attempt to become synchronous, the replica has shown the local recovery ID. */
+        bool has_same_recovery_id;
+        bool querying_recovery_id;
         bool querying_survivor; /* The pending query is for replication/fetch.c. */
         /* ID of the replica's replication connection to the local server, and the time at which it was first
          * seen. */

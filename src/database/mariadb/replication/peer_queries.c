@@ -12,6 +12,17 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* A replica that is becoming synchronous is asked in turn for its status and its recovery ID, until the ID matches. */
+static void plan_recovery_id_query(const struct data_context *d, struct maria_peer *p, bool owner)
+{
+        const struct maria_engine *m = d->engine_state;
+        bool joins = !owner && (d->desired.may_join >> (p - m->peer) & 1) != 0;
+
+        p->has_same_recovery_id = p->has_same_recovery_id && joins;
+        p->querying_recovery_id = joins && p->last_response > m->joining_since && p->is_receiving &&
+                                  !p->has_same_recovery_id && !p->querying_recovery_id;
+}
+
 void maria_build_peer_query(struct data_context *d, struct maria_peer *p, bool owner,
                             char question[static MARIA_PEER_QUERY_SIZE])
 {
@@ -21,6 +32,7 @@ void maria_build_peer_query(struct data_context *d, struct maria_peer *p, bool o
          * primary for a copy (clone/clone.c). */
         bool listens = m->needs_clone && data_job_is_running(d);
 
+        plan_recovery_id_query(d, p, owner);
         p->querying_survivor = owner && d->desired.goal == DATA_GOAL_PRIMARY;
         owner = owner && !p->querying_survivor;
         p->querying_events = owner && m->config.event_scheduler && data_now_ms() >= p->events_next &&
@@ -32,6 +44,8 @@ void maria_build_peer_query(struct data_context *d, struct maria_peer *p, bool o
         if (p->querying_survivor)
                 text_copy(question, MARIA_PEER_QUERY_SIZE,
                           "select @@global.gtid_binlog_pos as written, @@global.gtid_slave_pos as applied");
+        else if (p->querying_recovery_id)
+                text_copy(question, MARIA_PEER_QUERY_SIZE, "select " MARIA_RECOVERY_ID_SQL " as recovery");
         else if (p->querying_settings)
                 text_copy(question, MARIA_PEER_QUERY_SIZE, MARIA_SETTINGS_SQL);
         else if (p->querying_events)
@@ -92,6 +106,9 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                         maria_fetch_store_position(d, (uint8_t)(p - m->peer),
                                                    maria_column_value(result, row, "written"),
                                                    maria_column_value(result, row, "applied"));
+        } else if (p->querying_recovery_id) {
+                p->has_same_recovery_id = row != NULL && strcmp(maria_column_value(result, row, "recovery"),
+                                                                m->recovery_id) == 0;
         } else if (p->querying_settings) {
                 if (m->state.slave.io_connected)
                         maria_compare_settings(d, (uint8_t)(p - m->peer), result);

@@ -1,5 +1,6 @@
 """After `haven database adopt` or --accept-loss, the other nodes keep a complete copy of their data (replication rule K12)."""
 import re
+import signal
 
 import pytest
 
@@ -121,6 +122,42 @@ def test_the_only_complete_copy_survives_two_adoptions_and_can_be_adopted(reques
     for node in p.c.nodes:
         p.sh(node, "rm -rf {0}.haven-old* {0}/.haven/kept-*".format(p.data))
     wait_cleared(p.c, "data-copies-kept")
+
+
+def test_a_replica_is_not_synchronous_before_it_has_noticed_an_adoption(request, lab):
+    """MariaDB replicates to a node that is ahead of the restored data. That node's position says nothing about the new writes."""
+    p = Site(request, lab, "mariadb")
+    alpha = p.c.machine("alpha")
+
+    def replica_status():
+        return p.sh("alpha", "mariadb -S %s/haven.sock -e 'show slave status\\G'" % p.data, check=False)
+
+    def status_queries():
+        return int(p.sql("alpha", "show global status like 'Com_show_slave_status'").split()[1])
+
+    def is_synchronous():
+        return any(copy["node"] == "alpha" and copy["counts"] for copy in p.c["beta"].status()["groups"][0]["copies"])
+
+    p.move("beta")
+    p.back_up("beta")
+    p.writer.stop()
+    p.stop()
+    alpha.run("nft", "add table ip test; add chain ip test out { type filter hook output priority 0; };"
+                     "add rule ip test out tcp dport 3306 reject with tcp reset")
+    p.adopt_incomplete_backup("beta")
+    wait_for(lambda: re.search("Master_User: haven:confirm:.*Slave_IO_Running: Connecting", replica_status(), re.DOTALL), WAIT,
+             replica_status, 0.2)
+    late = alpha.pids("haven-data")
+    alpha.kill(late, signal.SIGSTOP)
+    alpha.run("nft", "delete table ip test")
+    wait_for(lambda: "Slave_IO_Running: Yes" in replica_status(), WAIT, replica_status, 0.1)
+    before = status_queries()
+    wait_for(lambda: is_synchronous() or status_queries() >= before + 20, WAIT, "beta has examined alpha repeatedly", 0.1)
+    assert not is_synchronous()
+
+    alpha.kill(late, signal.SIGCONT)
+    p.wait_synchronous()
+    assert len(p.kept_tables("alpha")) == 1
 
 
 def test_a_node_that_was_offline_keeps_its_data_after_a_switchover(request, lab, engine):
