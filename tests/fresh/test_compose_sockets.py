@@ -33,9 +33,10 @@ def test_sockets_of_containers_are_examined(debian):
     client = debian.lab.add_client(networks=debian.lab.networks)
 
     def runs():
+        """The process ID of each running container. Docker shows 0 for one that has stopped since it was listed."""
         text = web.sh("docker ps -q | xargs -r docker inspect -f "
                       """'{{index .Config.Labels "com.docker.compose.service"}} {{.State.Pid}}'""").stdout
-        return dict(map(str.split, text.splitlines()))
+        return {service: pid for service, pid in map(str.split, text.splitlines()) if pid != "0"}
 
     def events():
         return web.sh("haven events -n 1000").stdout
