@@ -266,6 +266,27 @@ static bool may_cluster_start_without_data(const struct data_context *d)
         return d->desired.serial == 0 || d->desired.begin == DATA_START_EMPTY;
 }
 
+/* Invalidates the data if the machine has gone back in time (rule 55), which reverts the marker and the state file
+ * together. Without a record of data, the question is whether the group had data before, which only a current
+ * cluster state can answer. A failed write is repeated by warn_if_state_is_unwritable(). */
+static void adopt_lineage(struct data_context *d)
+{
+        struct data_persistent_state *m = &d->persistent;
+        bool had_data = data_state_node_ever_had_data(m);
+
+        if (!d->has_desired || m->lineage == d->desired.lineage)
+                return;
+        if (!had_data && d->desired.stale) {
+                d->desired.unconfirmed = true;
+                return;
+        }
+        m->lineage = d->desired.lineage;
+        m->suspect = had_data || d->desired.serial != 0;
+        m->unproven = had_data;
+        m->seen_out = m->sole_copy = false;
+        (void)data_save_persistent_state(d);
+}
+
 /* Detects restored or replaced data (replication rule K7), by comparing the marker file in the data directory
  * with this node's state file. */
 static void validate_local_data(struct data_context *d)
@@ -568,6 +589,7 @@ uint32_t data_run_iteration(struct data_context *d)
         data_hang_kill_if_requested(d);
         data_reap_children(d);
         data_file_recheck();
+        adopt_lineage(d);
         inspect_server(d);
         d->observed.order = order;
         d->observed.full =

@@ -70,6 +70,10 @@ static bool map_state(struct json_map map, struct data_persistent_state *state)
         JSON_MAP_BOOL(map, "restored", state->restored);
         if (json_map_optional(map, state->sole_copy))
                 JSON_MAP_BOOL(map, "sole_copy", state->sole_copy);
+        if (json_map_optional(map, state->lineage != 0))
+                JSON_MAP_INT(map, "lineage", state->lineage);
+        if (json_map_optional(map, state->suspect))
+                JSON_MAP_BOOL(map, "suspect", state->suspect);
         JSON_MAP_OPTIONAL_TEXT(map, "mount", state->mount);
         JSON_MAP_TEXT(map, "note", state->note);
         return valid;

@@ -39,6 +39,10 @@ struct data_persistent_state {
         /* This node was the primary without a synchronous replica, and has waited for none since. No other node can then
          * be promoted, unless an operator accepts a loss. */
         bool sole_copy;
+        uint32_t lineage; /* The node's lineage (desired.lineage) to which this record belongs. */
+        /* The machine may have gone back in time, so the engine's own records of the data prove nothing either. An
+         * engine that relies on such records copies all data again, and clears the flag. */
+        bool suspect;
         char mount[DATA_PATH_SIZE];       /* The mount point that held verified data; "" for the root. */
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };

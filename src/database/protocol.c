@@ -337,6 +337,10 @@ static void map_desired_state(const struct codec *c, struct data_desired_state *
         map_nodes(c, "source", &want->source, UNKNOWN_IS_IGNORED);
         if (json_map_optional(c->map, want->moving))
                 JSON_MAP_BOOL(c->map, "moving", want->moving);
+        if (json_map_optional(c->map, want->lineage != 0))
+                MAP_NUMBER(c, "lineage", want->lineage, UINT32_MAX);
+        if (json_map_optional(c->map, want->unconfirmed))
+                JSON_MAP_BOOL(c->map, "unconfirmed", want->unconfirmed);
         if (!text_is_sanitized(want->document))
                 reject(c, "document", "contains control characters or invalid UTF-8");
         if (want->goal == DATA_GOAL_PRIMARY && epoch_is_none(want->epoch))

@@ -21,7 +21,8 @@
  *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null,
  *                "choice": "5.64"|null, "stale": false, "source": ["gamma"], "evict": false,
- *                "manual_restart": false, "superseded": false, "moving": false}
+ *                "manual_restart": false, "superseded": false, "moving": false, "lineage": 0,
+ *                "unconfirmed": false}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
  *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
@@ -180,6 +181,10 @@ struct data_desired_state {
         /* While there is no primary, the replica from which to fetch missing writes (replication rule K14). Has
          * at most one node. If the engine can do that, haven-data also sets `owner` to that node. */
         uint64_t source;
+        /* Changes whenever this node has lost its state or has gone back in time (rule 55). */
+        uint32_t lineage;
+        /* No other online node of the group has confirmed yet that this node has not gone back in time. */
+        bool unconfirmed;
 };
 
 enum data_role {
