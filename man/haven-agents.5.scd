@@ -171,8 +171,9 @@ client program, socket and account as the agent. PostgreSQL must be version 10 o
 and haven kills it before the stop action. An instance of any agent that is suspended or deadlocked is killed in the same way; see *Unread
 requests* in *haven-checks*(7).
 
-For other agents, the status of the resource says "replication is not verified". A switchover can then lose the writes that the replica
-lacks.
+For other agents, the status of the resource says "replication is not verified". haven then reports *instance-unverified* and refuses
+planned switchovers; see _problems.md_. Exempt are the agents that have no data or replicate synchronously: linbit:drbd, Stateful, and
+heartbeat:galera, conntrackd, sg_persist and mpathpersist.
 
 ## Switchover
 
@@ -195,7 +196,7 @@ be empty. If no running replica may be promoted, haven restarts the failed insta
 PostgreSQL, MySQL and MariaDB keep their data through a restart. haven therefore restarts such a primary if its replica was not replicating,
 or has not been promoted within 60s.
 
-A failover loses the writes that the replica has not received, unless the agent sets up synchronous replication.
+Unless the agent sets up synchronous replication, the replica can lack the last writes. *haven status* lists them as data at risk.
 
 ## Starting without a primary
 
@@ -255,6 +256,9 @@ failed probe is reported only if the agent cannot find a system command.
 
 As under Pacemaker, an agent gets OCF_RESKEY_NAME for each parameter, OCF_RESKEY_CRM_meta_timeout and OCF_RESKEY_CRM_meta_interval, and can
 use _/run/resource-agents_. OCF_ROOT comes from the environment of havend, and defaults to _/usr/lib/ocf_.
+
+For a disk of heartbeat:iSCSILogicalUnit with tgt's default backing store, *tgt_bsoflags* defaults to sync, so that tgt acknowledges a write
+only when it is on the disk.
 
 # SEE ALSO
 

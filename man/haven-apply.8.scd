@@ -70,8 +70,8 @@ another owner or mode, the copied file is made private instead.
 	heartbeat links or the arbiter cannot be combined with this option.
 
 *--force*
-	Applies the change although a group is predicted to stop, overwrites files that were edited locally on online nodes, and undoes a newer
-	version. The rollback still takes place.
+	Applies the change although a group is predicted to stop or to lose data in a move, overwrites files that were edited locally on online
+	nodes, and undoes a newer version. The rollback still takes place.
 
 *--no-wait*
 	Returns as soon as the change is installed, and never rolls it back.

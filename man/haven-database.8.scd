@@ -95,7 +95,7 @@ copying or rewinding. With *synchronous-strict*, commits wait for as long as the
 # OPTIONS
 
 *--force*
-	With *restart*, proceeds although the switchover is predicted to cause an outage; see *move* in *haven*(8).
+	With *restart*, proceeds although the switchover is predicted to cause an outage or to lose data; see *move* in *haven*(8).
 
 *--accept-loss*
 	Gives up the writes that the primary lacks (*rebuild*), or that the data on _NODE_ lacks (*adopt*).

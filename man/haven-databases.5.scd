@@ -374,7 +374,8 @@ disabled. Tested with Debian 12's and 13's units, and for MySQL with one that fo
 *systemctl stop*
 	A primary switches over as for *haven move*, and serves meanwhile. A stop cannot be refused, so the primary waits at most 60 seconds
 	for a long write, and as long for a lagging replica or a failover slot. If no switchover has begun after 5 seconds, the primary stops
-	in place, and the rest of its group keeps running.
+	in place, and the rest of its group keeps running. If a switchover would lose data, the primary stops in place at once, and no replica
+	takes over.
 
 	The server stays stopped until *systemctl start*, or until the group or havend is stopped and started. If a package manager is running
 	at the time of the stop, haven starts the server 5 seconds after that program has exited.
@@ -423,8 +424,9 @@ When the program of a running server has been replaced and the package manager h
 in turn. The primary switches over to a synchronous replica that needs no restart, and then restarts as a replica. Clients lose their
 connections once, or twice if the nodes are upgraded at different times or the group fails back.
 
-The restart waits during maintenance mode, a pause of replay and a long write, and while the server's configuration is invalid or no replica
-can take over. *haven health* then reports *data-restart-pending*. A replaced library causes the same report, but no restart.
+The restart waits during maintenance mode, a pause of replay and a long write, and while the server's configuration is invalid, no replica
+can take over, or a switchover would lose data. *haven health* then reports *data-restart-pending*. A replaced library causes the same
+report, but no restart.
 
 haven neither restarts nor starts a MariaDB or MySQL program of a later release series until you delete _DATA/.haven/series_ on that node,
 because the upgrade is irreversible. For MariaDB, haven then runs *mariadb-upgrade* after the server has started.
@@ -548,7 +550,8 @@ status* list them. They have these limits:
 - If a crashed server becomes the primary, these tables might contain a partly executed statement, and CSV tables might lack acknowledged
   changes. haven logs their names, and every replica takes a full copy.
 - A MEMORY table is empty on a replica after each restart or full copy, and lacks those rows after a promotion. If a replicated change fails
-  for that reason, haven sets *slave_exec_mode* to IDEMPOTENT until the replica has caught up.
+  for that reason, haven sets *slave_exec_mode* to IDEMPOTENT until the replica has caught up. haven refuses planned switchovers while the
+  primary has such a table; see _problems.md_.
 
 ## When a replica stops being synchronous
 
@@ -568,10 +571,9 @@ partitions. *REPAIR TABLE* is not among them. The replica's binary log then has 
 A server that was started outside haven can have changed the data without a trace. A replica then cannot be promoted until it has taken a
 full copy. The last primary can be promoted again, in which case the replicas take a full copy. The replaced data is preserved.
 
-MariaDB completes a commit as soon as any semi-synchronous replica acknowledges it, even one outside the cluster. While such a replica is
-connected, no node is synchronous, and there is no automatic failover. haven pauses writes until the cluster has recorded this, but a commit
-can be lost if the primary fails within about a second after the replica connects. Turn *rpl_semi_sync_slave_enabled* off on all external
-replicas.
+MariaDB completes a commit as soon as any semi-synchronous replica acknowledges it, even one outside the cluster. When such a replica
+connects, haven pauses writes until the cluster has recorded that no node is synchronous. It then reports *data-external-replica*, and
+neither fails over nor switches over. Leave *rpl_semi_sync_slave_enabled* off on external replicas; see also _known-faults.md_.
 
 ## Preserved data
 
@@ -656,8 +658,11 @@ the binary log is encrypted, haven keeps the old data instead. Every replica als
 Maintenance statements on a replica, such as *FLUSH PRIVILEGES*, cause no full copy. The primary commits an empty transaction under the GTID
 of each, so that all nodes have the same GTIDs again.
 
-A replica that lacks a transaction of the primary's *gtid_purged* is not synchronous, and takes a full copy. The same holds for all replicas
-when the Performance Schema shows that a dump of *mysqldump* has been loaded with *sql_log_bin* = 0. Other such writes are not detected.
+A replica that lacks a transaction of the primary's *gtid_purged* is not synchronous, and takes a full copy.
+
+All replicas take a full copy after a session on the primary has set *sql_log_bin*, if an account with that privilege has written at about
+the same time. Until the session has ended, haven reports *data-writes-unlogged* and refuses planned switchovers. haven finds such sessions
+through the Performance Schema, so leave that enabled.
 
 A full copy uses the clone plugin, and needs about 100 MB for a temporary server. With *synchronous-strict*, commits that wait for a replica
 would block its copy. haven then disconnects all clients once, and holds a global read lock until the copy has ended.

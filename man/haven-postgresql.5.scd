@@ -116,14 +116,13 @@ change. It does not override the value of a role, database or extension, but *ha
 commits. A session's own value cannot be detected.
 
 haven also turns on *synchronous_commit* for each logical replication subscription that has the default, off. A failover could otherwise
-lose rows that the publisher considers delivered. The change takes about a second; to close that gap, create the subscription WITH
-(synchronous_commit = on). To accept the risk instead, set the value to local.
+lose rows that the publisher considers delivered. To accept that risk, set the value to local.
 
 ## UNLOGGED tables
 
-The contents of UNLOGGED tables and sequences are not replicated. *Every failover and every switchover empties them*, and so does a crash.
-They are kept when haven takes control of a server, and in a clean restart after which the same node is the primary; their GiST indexes are
-then rebuilt. On the primary, *haven status* and *haven check* list them. To replicate a table, run ALTER TABLE SET LOGGED.
+PostgreSQL does not replicate the contents of UNLOGGED tables and sequences, and empties them after a crash. While the primary has any,
+haven reports *data-tables-unprotected* and refuses planned switchovers; see _problems.md_. The contents are kept when haven takes control
+of a server, and when the primary restarts in place; their GiST indexes are then rebuilt. To replicate a table, run ALTER TABLE SET LOGGED.
 
 ## WAL archiving
 
@@ -212,9 +211,9 @@ A logical slot survives a change of the primary only if it has the *failover* op
 - On a former primary, haven drops a slot that the new primary has, so that PostgreSQL can replace it with a copy. After a switchover, this
   works even while the consumer is stopped.
 
-Any other logical slot is reported as *data-slot-missing* in advance. A failover or switchover loses such a slot, and its consumer may have
-received transactions that a failover discards. *haven health* then reports *data-slot-lost* until you create a slot of the same name, or
-delete the name from _haven.expected-slots_ on the primary.
+While the primary has any other logical slot, haven reports *data-slot-missing* and refuses planned switchovers; see _problems.md_. After a
+failover or a forced switchover, *haven health* reports *data-slot-lost* until you create a slot of the same name, or delete the name from
+_haven.expected-slots_ on the primary. Reload the slot's consumer, which may have received transactions that the failover discarded.
 
 # FILES
 

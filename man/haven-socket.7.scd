@@ -143,7 +143,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
   nodes:  [{ name, state, code, text, watchdog, power, self, config_differs, boot, core,
              links: [{ name, state, silent_us }] }],
   groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us, verification, placement,
-             survives, failover_node, survives_text, survives_unverified,
+             survives, failover_node, survives_text, survives_unverified, failover_loss, switchover_loses,
              freeze_configured, freeze_possible, freeze_text,
              eligibility: [{ node, code }],
              resources: [{ name, kind, state, text }],
@@ -228,6 +228,10 @@ never renamed and their meaning never changes. Clients should ignore members tha
 *survives_unverified*
 	The preconditions of the failover that haven cannot test (_problems.md_), separated by semicolons. The list is empty if *failover_node*
 	is.
+
+*failover_loss*, *switchover_loses*
+	The data that a failover would lose, and whether a switchover would lose it too and is therefore refused. Both are absent if no such
+	data is known.
 
 *freeze_configured*, *freeze_possible*, *freeze_text*
 	*freeze_possible* is true if a short disturbance would freeze the group on its active node instead of restarting it. Otherwise

@@ -161,7 +161,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 
 	The commands *move*, *drill* and *standby* are refused if they would stop a running group, unless you give *--force*. That is the case
 	if the target has a problem that would make the start fail, if it lacks a file of the setting *same*, or if the checks that run there
-	have not passed within 5 s.
+	have not passed within 5 s. They are also refused if the switchover would lose data; see _problems.md_.
 
 	The command waits until the group has started on the target and its checks have passed. If a resource fails there, or a check has not
 	passed within *start-timeout*, the group returns and the command fails.
@@ -483,7 +483,7 @@ Ports
 	end with .before-teardown. The backing stores of volumes and haven's firewall rules are deleted.
 
 	The node needs a quorum. *--force* accepts this node's data for a group that is stopped or in maintenance, and a node that is offline in
-	a cluster with a weak arbiter.
+	a cluster with a weak arbiter. It also allows a move that loses data.
 
 	With *--if-last*, the command does nothing unless *haven setup* has made the pair, this node runs all groups, and the other nodes are
 	offline. The removal of haven's package uses this option.

@@ -126,6 +126,8 @@ struct view_failover_forecast {
         /* Conditions that the failover depends on but that haven cannot test in advance, separated by "; ".
          * May be "". */
         char unverified[VIEW_UNVERIFIED_TEXT_SIZE];
+        char loss[PROBLEM_TEXT_SIZE]; /* How the failover would lose data, or "". */
+        bool switchover_loses;        /* A switchover would lose that data too, and is therefore refused. */
 };
 
 /* A prediction of what a short pause or network outage would do to the group on its active node. Its

@@ -124,6 +124,10 @@ static void map_failover_forecast(struct json_map map, struct view_failover_fore
         JSON_MAP_TEXT(map, "failover_node", forecast->node);
         JSON_MAP_TEXT(map, "survives_text", forecast->text);
         JSON_MAP_TEXT(map, "survives_unverified", forecast->unverified);
+        if (json_map_optional(map, forecast->loss[0] != '\0')) {
+                JSON_MAP_TEXT(map, "failover_loss", forecast->loss);
+                JSON_MAP_BOOL(map, "switchover_loses", forecast->switchover_loses);
+        }
 }
 
 static void map_drill(struct json_map map, struct view_drill *drill)

@@ -634,6 +634,11 @@ static void print_failover_forecast(const struct styled_output *out,
         fputc('\n', out->to);
         if (forecast->unverified[0])
                 print_line(out->to, indent, "not verified: %s", forecast->unverified);
+        if (forecast->loss[0])
+                print_line(out->to, indent, "data at risk: %s", forecast->loss);
+        if (forecast->switchover_loses)
+                print_line(out->to, indent,
+                           "a switchover requires --force, and the group does not fail back");
 }
 
 /* Prints why the group cannot be frozen during a short fault, but only if its own settings would allow

@@ -212,7 +212,7 @@ struct group_report {
         struct epoch migration_epoch;
         enum freeze_phase freeze;
         enum verification verification; /* always VERIFICATION_PASSED from an older release */
-        /* The group runs on that node, and a switchover would do harm now, for example to a long database write. */
+        /* The group runs on that node, and a switchover would do harm now, for example lose data. */
         bool pinned;
         /* With OWNERSHIP_STOPPING: the stop waits for programs of `haven run`, and the group serves meanwhile. With
          * OWNERSHIP_STARTED, `still_serves` means that the node is out of service only after its switchover. */

@@ -73,7 +73,8 @@ if mariadb.found()
     'sources': files('mysql/accounts.c', 'mysql/binlog.c', 'mysql/clone.c', 'mysql/command_line.c', 'mysql/compatibility.c',
                      'mysql/gtid.c', 'mysql/inspect.c', 'mysql/local_gtids.c', 'mysql/mysql.c', 'mysql/peer_queries.c', 'mysql/persisted.c',
                      'mysql/preserve_data.c', 'mysql/primary.c', 'mysql/relay_log.c', 'mysql/replica.c', 'mysql/scheduled_events.c',
-                     'mysql/server.c', 'mysql/sessions.c', 'mysql/strict_mode.c', 'mysql/table_scan.c'),
+                     'mysql/server.c', 'mysql/sessions.c', 'mysql/strict_mode.c', 'mysql/table_scan.c',
+                     'mysql/unlogged_writes.c'),
     'dependencies': maria,
   }}
   install_data('mariadb/haven-replay-binlog', install_dir: get_option('sbindir'), install_mode: 'rwxr-xr-x')

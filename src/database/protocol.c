@@ -39,6 +39,8 @@ static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_REFUSES_WRITES] = "refuses_writes",
         [DATA_WARN_COPIES_KEPT] = "kept",
         [DATA_WARN_COMMITS_LOCKED] = "locked",
+        [DATA_WARN_VOLATILE_TABLES] = "volatile_tables",
+        [DATA_WARN_UNLOGGED_WRITES] = "unlogged_writes",
 };
 
 const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT_SIZE])
@@ -337,6 +339,8 @@ static void map_desired_state(const struct codec *c, struct data_desired_state *
         map_nodes(c, "source", &want->source, UNKNOWN_IS_IGNORED);
         if (json_map_optional(c->map, want->moving))
                 JSON_MAP_BOOL(c->map, "moving", want->moving);
+        if (json_map_optional(c->map, want->stays))
+                JSON_MAP_BOOL(c->map, "stays", want->stays);
         if (json_map_optional(c->map, want->lineage != 0))
                 MAP_NUMBER(c, "lineage", want->lineage, UINT32_MAX);
         if (json_map_optional(c->map, want->unconfirmed))

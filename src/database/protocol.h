@@ -165,6 +165,7 @@ struct data_desired_state {
          * clients must reconnect anyway, as a connection pooler does, so haven-data ends the sessions once. */
         bool evict;
         bool moving;         /* The cluster is taking the group away from this primary. */
+        bool stays;          /* A switchover would lose data, so the primary stops and restarts in place. */
         bool manual_restart; /* A server whose program was replaced keeps running (upgrade.h). */
         uint64_t order;      /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
@@ -238,7 +239,7 @@ enum data_warning {
         DATA_WARN_PAUSED,             /* The replica does not apply the changes that it receives. */
         /* A replication slot is invalid, or is unused and keeps old WAL from being removed. */
         DATA_WARN_SLOTS_STALE,
-        DATA_WARN_SLOTS_MISSING,       /* This replica lacks a replication slot of the primary. */
+        DATA_WARN_SLOTS_MISSING, /* A replica lacks a slot, or the primary has one that no replica can have. */
         DATA_WARN_REPLICATION_REFUSED, /* The replication connection is refused for a permanent reason. */
         DATA_WARN_SLOTS_LOST,          /* The primary lacks a logical slot that a former primary had. */
         DATA_WARN_OUTSIDE_SOURCE,      /* The primary replicates from a server outside the cluster. */
@@ -247,6 +248,8 @@ enum data_warning {
         DATA_WARN_REFUSES_WRITES,      /* A server variable keeps clients from writing to a primary. */
         DATA_WARN_COPIES_KEPT,         /* Replaced data directories occupy disk space. */
         DATA_WARN_COMMITS_LOCKED,      /* A client's global lock keeps all commits of the primary waiting. */
+        DATA_WARN_VOLATILE_TABLES,     /* Some tables lose their rows even in a switchover. */
+        DATA_WARN_UNLOGGED_WRITES,     /* A session's writes bypass the binary log. */
         DATA_WARNING_COUNT
 };
 

@@ -62,7 +62,7 @@ static enum report_difference compare_reports(const struct problem_list *before,
                 const struct problem *a = &before->item[i], *b = &after->item[i];
                 if (problem_compare(a, b) != 0 || a->severity != b->severity ||
                     a->confirmed != b->confirmed || a->disqualifies != b->disqualifies ||
-                    a->since_us != b->since_us)
+                    a->loses_data != b->loses_data || a->since_us != b->since_us)
                         return PROBLEMS_DIFFER;
                 if (strcmp(a->cause, b->cause) != 0 || strcmp(a->remedy, b->remedy) != 0)
                         result = TEXTS_DIFFER;

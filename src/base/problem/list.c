@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES_NODE = 2 };
+enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES_NODE = 2, FLAG_LOSES_DATA = 4 };
 
 void problem_list_free(struct problem_list *list)
 {
@@ -71,6 +71,7 @@ static void merge_problem(struct problem *known, const struct problem *other, co
                 return;
         known->severity = before.severity > other->severity ? before.severity : other->severity;
         known->disqualifies = before.disqualifies || other->disqualifies;
+        known->loses_data = before.loses_data || other->loses_data;
 }
 
 int problem_list_merge(struct problem_list *cluster, const struct problem_list *report, const char *reporter)
@@ -119,7 +120,8 @@ int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, si
                 uint8_t *part = writer_begin_part(&w);
                 writer_put_u8(&w, (uint8_t)p->severity);
                 writer_put_u8(&w, (p->confirmed ? FLAG_CONFIRMED : 0) |
-                                          (p->disqualifies ? FLAG_DISQUALIFIES_NODE : 0));
+                                          (p->disqualifies ? FLAG_DISQUALIFIES_NODE : 0) |
+                                          (p->loses_data ? FLAG_LOSES_DATA : 0));
                 writer_put_u64(&w, (uint64_t)p->since_us);
                 writer_put_text(&w, p->code);
                 writer_put_text(&w, p->group);
@@ -143,6 +145,7 @@ static bool decode_problem(struct reader *r, struct problem *p)
         *p = (struct problem){.severity = severity < SEVERITY_SERVICE_DOWN ? severity : SEVERITY_SERVICE_DOWN,
                               .confirmed = flags & FLAG_CONFIRMED,
                               .disqualifies = flags & FLAG_DISQUALIFIES_NODE,
+                              .loses_data = flags & FLAG_LOSES_DATA,
                               .since_us = (int64_t)(reader_get_u64(r) & INT64_MAX)};
         reader_get_text(r, p->code, sizeof(p->code));
         reader_get_text(r, p->group, sizeof(p->group));

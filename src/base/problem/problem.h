@@ -27,6 +27,8 @@ struct problem {
         enum problem_severity severity;
         bool confirmed;
         bool disqualifies;
+        /* Even a switchover away from the group's active node would lose data, so planned operations are refused. */
+        bool loses_data;
         /* In the cluster's list: one more than the index of the problem that explains this one, or 0. */
         int caused_by;
         int64_t since_us; /* when the condition was first observed, UTC in microseconds */
@@ -53,7 +55,7 @@ struct problem_sink {
 
 /* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice before the
  * next problem_table_end_pass(), the first cause is kept. The result is never NULL, and is valid until the
- * next call. The caller may change its `severity`, `confirmed` and `disqualifies`. */
+ * next call. The caller may change its `severity`, `confirmed`, `disqualifies` and `loses_data`. */
 struct problem *problem_raise(const struct problem_sink *to, const struct problem_type *type,
                               const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Sets the problem's advice to the operator, replacing the default remedy of its type. */

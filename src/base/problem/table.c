@@ -103,6 +103,7 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         e->type = type;
         p->severity = to->warnings_only ? SEVERITY_WARNING : type->severity;
         p->disqualifies = problem_type_disqualifies(type) && !to->warnings_only;
+        p->loses_data = false;
         p->confirmed = instant_reached(to->now, instant_add(e->since, span_s(type->delay_s)));
         text_copy(p->remedy, sizeof(p->remedy), type->remedy);
         va_start(args, format);

@@ -50,7 +50,7 @@ bool planned_is_pinned(const struct cluster *c, uint8_t g)
 static void add_obstacle(struct planned_obstacle *o, uint8_t g, uint8_t target, bool temporary)
 {
         if (!o->groups || (o->temporary && !temporary))
-                *o = (struct planned_obstacle){.target = target, .temporary = temporary};
+                *o = (struct planned_obstacle){.target = target, .temporary = temporary, .pinned = o->pinned};
         if (o->temporary == temporary)
                 o->groups |= 1ULL << g;
 }
@@ -59,9 +59,11 @@ static void predict_switchover(const struct cluster *c, uint8_t g, uint8_t targe
 {
         enum verification v = planned_verification_on_node(c, g, target);
 
+        if (planned_is_pinned(c, g))
+                o->pinned |= c->settings->group[g].with | 1ULL << g;
         if (v != VERIFICATION_PASSED)
                 add_obstacle(o, g, target, v == VERIFICATION_PENDING);
-        else if (planned_is_pinned(c, g))
+        else if (o->pinned & 1ULL << g)
                 add_obstacle(o, g, group_assignment(c, g)->owner, true);
 }
 

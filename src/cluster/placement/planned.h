@@ -14,6 +14,8 @@ struct planned_obstacle {
          * pinned, this is its owner. */
         uint8_t target;
         bool temporary; /* for all of these groups, the obstacle may end within seconds */
+        uint64_t
+                pinned; /* the groups that would move although they are pinned, with their colocated groups */
 };
 
 /* Predicts which of the groups in the mask `groups` would stop if `node` were put in standby. */

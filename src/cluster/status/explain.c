@@ -150,6 +150,11 @@ void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *
                 append_formatted(text, size, "placement: %s (%s)\n",
                                  p[group].to == NODE_NONE ? "no node" : cluster_node_name(c, p[group].to),
                                  placement_reason_text(p[group].reason));
+        if (a && a->owner != NODE_NONE && planned_is_pinned(c, group))
+                append_formatted(
+                        text, size,
+                        "a switchover would do harm now, so the group does not fail back; 'haven standby %s --dry-run' shows why\n",
+                        cluster_node_name(c, a->owner));
         replication_explain(c, group, a, text, size);
         explain_constraints(c, &q, group, text, size);
         if (a)

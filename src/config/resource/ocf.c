@@ -117,8 +117,7 @@ void config_ocf_print_parameters(const struct config_resource *r, const char *in
         }
 }
 
-/* Returns the value of the parameter that the NAME=VALUE string `like` names, or NULL. */
-static const char *find_parameter(const struct config_resource *r, const char *like)
+const char *config_ocf_find_parameter(const struct config_resource *r, const char *like)
 {
         size_t n = strcspn(like, "=") + 1;
 
@@ -152,7 +151,7 @@ int config_ocf_diff_parameters(const struct config_resource *a, const struct con
 
         for (size_t i = 0; i < count_parameters(a); i++) {
                 const char *old = strchr(a->ocf.parameters[i], '=') + 1,
-                           *fresh = find_parameter(b, a->ocf.parameters[i]);
+                           *fresh = config_ocf_find_parameter(b, a->ocf.parameters[i]);
                 if (fresh && strcmp(old, fresh) == 0)
                         continue;
                 count++;
@@ -160,7 +159,7 @@ int config_ocf_diff_parameters(const struct config_resource *a, const struct con
                         print_parameter_change(a->ocf.parameters[i], old, fresh, who, to);
         }
         for (size_t i = 0; i < count_parameters(b); i++) {
-                if (find_parameter(a, b->ocf.parameters[i]))
+                if (config_ocf_find_parameter(a, b->ocf.parameters[i]))
                         continue;
                 count++;
                 if (to)
@@ -252,7 +251,7 @@ bool config_ocf_protects_data(const char *agent)
 
 bool config_ocf_has_exclusive_data(const struct config_resource *r)
 {
-        const char *type = find_parameter(r, "fstype=");
+        const char *type = config_ocf_find_parameter(r, "fstype=");
 
         if (r->ocf.promotable || r->ocf.live_migration)
                 /* Only one node at a time may have the promoted instance, or run the migratable resource. */

@@ -13,6 +13,8 @@ bool config_ocf_is_parameter_name(const char *word);
 /* Stores a setting as an agent parameter of `r`, together with its position. */
 void config_ocf_add_parameter(struct config_tree *t, const struct config_entry *e, struct config_resource *r);
 void config_ocf_print_parameters(const struct config_resource *r, const char *indent, FILE *to);
+/* Returns the value of the parameter that the NAME=VALUE string `like` names, or NULL. */
+const char *config_ocf_find_parameter(const struct config_resource *r, const char *like);
 /* Returns the number of parameters that differ. Prints each difference unless `to` is NULL. */
 int config_ocf_diff_parameters(const struct config_resource *a, const struct config_resource *b,
                                const char *who, FILE *to);

@@ -144,6 +144,8 @@ struct core {
                         bool is_trial;              /* see cluster_action.trial */
                         instant page_doubted_until; /* see core_verification_accepts_page() */
                         uint8_t as_standby; /* the enum verification for the time when the group does not run here */
+                        /* a problem says that a switchover would lose data, or the database has not reported yet */
+                        bool may_lose_data;
                 } verification;
                 bool was_waiting;   /* at the last core_waits_update() */
                 bool retry_alerted; /* an alert has reported a failure in the present series of retries */

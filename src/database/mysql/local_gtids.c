@@ -102,16 +102,14 @@ const char *mysqld_build_adoption_request(const struct mysqld_engine *y, char te
         return text;
 }
 
-/* The commit waits for the synchronous replica like any other, so haven-data does not wait for its result. If it fails,
- * the request still stands. */
-static void commit_empty_transaction(struct data_context *d, const char *gtid)
+void mysqld_commit_empty_transaction(struct data_context *d, const char *gtid)
 {
         MYSQL *sql = maria_open_connection(d);
         char statement[GTID_SIZE + 32];
 
         text_format(statement, sizeof(statement), "set gtid_next = '%s'", gtid);
-        if (sql != NULL && mysql_query(sql, "set sql_log_bin = 1") == 0 && mysql_query(sql, statement) == 0 &&
-            mysql_query(sql, "begin") == 0)
+        if (sql != NULL && mysql_query(sql, "set sql_log_bin = 1, sql_log_off = 1") == 0 &&
+            mysql_query(sql, statement) == 0 && mysql_query(sql, "begin") == 0)
                 (void)mysql_send_query(sql, "commit", strlen("commit"));
         maria_close(&sql);
 }
@@ -137,5 +135,5 @@ void mysqld_adopt_gtid(struct data_context *d)
         }
         mysqld_gtids_clear(&surplus);
         if (requested)
-                commit_empty_transaction(d, gtid);
+                mysqld_commit_empty_transaction(d, gtid);
 }

@@ -19,6 +19,19 @@
  * that has this prefix. No replica can fetch that transaction, so each takes a full copy. */
 #define MYSQLD_HISTORY_UUID_PREFIX "68617665-6e00-"
 
+#define MYSQLD_UNLOGGED_VALUE_SIZE 48
+
+/* The search for writes that bypass the binary log. It outlasts a restart of the server. */
+struct mysqld_unlogged {
+        char gtid
+                [MYSQLD_UNLOGGED_VALUE_SIZE]; /* Stands for a statement that has set sql_log_bin, or is "". */
+        bool has_written;
+        /* The number of privileged writes that the process `baseline_pid` had run before that statement. */
+        char baseline[MYSQLD_UNLOGGED_VALUE_SIZE];
+        pid_t baseline_pid;
+        uint64_t check_due, baseline_due;
+};
+
 struct mysqld_engine {
         /* Its positions have a single domain, whose sequence number is the number of transactions. */
         struct maria_engine base;
@@ -48,6 +61,8 @@ struct mysqld_engine {
         struct mysqld_gtids sync_start, replica[DATA_NODES_MAX];
         struct epoch
                 history_epoch; /* The epoch whose promotion has added a GTID of MYSQLD_HISTORY_UUID_PREFIX. */
+
+        struct mysqld_unlogged unlogged;
 
         /* The last response of the primary; valid while mysqld_knows_primary(). */
         struct {
@@ -144,6 +159,11 @@ enum data_step_result mysqld_examine_unexplained(struct data_context *d);
 const char *mysqld_build_adoption_request(const struct mysqld_engine *y, char text[static 160]);
 /* The primary's side: adopts at most one such GTID. */
 void mysqld_adopt_gtid(struct data_context *d);
+/* The commit waits for the synchronous replica like any other, so haven-data does not wait for its result. */
+void mysqld_commit_empty_transaction(struct data_context *d, const char *gtid);
+
+/* unlogged_writes.c */
+void mysqld_detect_unlogged_writes(struct data_context *d);
 
 /* primary.c */
 enum data_step_result mysqld_promote(struct data_context *d);

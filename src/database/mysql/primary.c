@@ -1,11 +1,11 @@
-/* Promotes a MySQL replica, and detects loaded dumps. mysql_family/replication/semisync.c maintains the running primary. */
+/* Promotes a MySQL replica. mysql_family/replication/semisync.c maintains the running primary. */
 #include "database/mysql/mysqld.h"
 #include "database/mysql_family/saved_state.h"
 
 #include "base/cleanup.h"
 #include "database/replace_data.h"
 
-#define DUMP_CHECK_INTERVAL_MS 500
+#define ADOPTION_INTERVAL_MS 500
 
 static bool add_variable_to_set(struct maria_engine *m, const char *variable, struct mysqld_gtids *s)
 {
@@ -130,38 +130,15 @@ enum data_step_result mysqld_promote(struct data_context *d)
         return DATA_STEP_PENDING;
 }
 
-/* A dump with GTIDs turns the binary log off while it is loaded. MySQL does not count such writes, but the Performance
- * Schema records the dump's last statement. The GTID of the new history derives from the time of that statement, so each
- * load causes one full copy, even if haven-data restarts. */
-static void begin_new_history_after_dump(struct data_context *d)
-{
-        static const char sql[] =
-                "select id from (select concat('" MYSQLD_HISTORY_UUID_PREFIX "',"
-                " right(bin_to_uuid(unhex(md5(unix_timestamp(max(last_seen))))), 22), ':1') as id"
-                " from performance_schema.events_statements_summary_by_digest"
-                " where digest = statement_digest('SET @@SESSION.SQL_LOG_BIN = @MYSQLDUMP_TEMP_LOG_BIN')"
-                " and query_sample_text like '%MYSQLDUMP%') dump where not gtid_subset(id, @@global.gtid_executed)";
-        struct maria_engine *m = maria_get_engine(d);
-        auto_free_result MYSQL_RES *result = maria_query(m, "%s", sql);
-        MYSQL_ROW row = result == NULL ? NULL : mysql_fetch_row(result);
-
-        if (row != NULL && row[0] != NULL && maria_execute(m, "set global gtid_purged = '+%s'", row[0]))
-                data_log_event(
-                        d,
-                        "a dump was loaded without the binary log, so the replicas need a full copy; to avoid that, run mysqldump with --set-gtid-purged=OFF");
-}
-
 enum data_step_result mysqld_serve(struct data_context *d)
 {
         static uint64_t next_check;
         enum data_step_result step = maria_serve(d);
-        uint64_t begin = data_now_ms();
 
-        if (begin >= next_check) {
-                begin_new_history_after_dump(d);
+        mysqld_detect_unlogged_writes(d);
+        if (data_now_ms() >= next_check) {
                 mysqld_adopt_gtid(d);
-                /* The query reads up to 10,000 rows, so its share of the time is limited. */
-                next_check = begin + DUMP_CHECK_INTERVAL_MS + 20 * (data_now_ms() - begin);
+                next_check = data_now_ms() + ADOPTION_INTERVAL_MS;
         }
         return step;
 }

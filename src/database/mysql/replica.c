@@ -44,7 +44,7 @@ static void compare_with_primary(struct data_context *d)
         if (mysqld_gtids_count_missing(&y->received, &y->primary.purged, MYSQLD_HISTORY_UUID_PREFIX) > 0) {
                 text_format(
                         why, DATA_TEXT_SIZE,
-                        "the data on %s was chosen by an operator, was used outside haven, or was loaded without the binary log",
+                        "the data on %s was chosen by an operator, was used outside haven, or was written without the binary log",
                         owner);
                 m->tables_differ = true;
         } else if (y->primary.diverged_pid == m->state.pid) {

@@ -366,6 +366,8 @@ struct maria_engine {
 
         struct maria_table_counts tables; /* Counts of non-transactional tables. */
         char table_names[240];
+        char unlogged_session
+                [24]; /* The ID of a session that writes with sql_log_bin = 0, or ""; MySQL only. */
         bool tables_unknown;
         uint64_t scan_next;
 };
@@ -616,6 +618,8 @@ enum data_step_result maria_run_without_primary(struct data_context *d);
 /* The phases of a running primary (replication/semisync.c). */
 enum data_step_result maria_update_sync_set(struct data_context *d);
 enum data_step_result maria_serve(struct data_context *d);
+/* Sets the primary's warnings about data that its replicas lack. Part of the inspection. */
+void maria_warn_about_losses(struct data_context *d);
 void maria_set_primary_status(struct data_context *d);
 /* Sets up semi-synchronous replication before a promotion, so that even the first write waits for the
  * synchronous replica (replication rule K4). */

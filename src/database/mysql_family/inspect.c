@@ -528,4 +528,6 @@ void maria_inspect(struct data_context *d)
                 peers |= maria_flavor.finish_inspection(d);
         maria_poll_peers(d, peers & ~(UINT64_C(1) << d->settings.self));
         maria_readiness_check(d);
+        if (d->observed.role == DATA_ROLE_PRIMARY && m->state.responsive && m->state.managed)
+                maria_warn_about_losses(d);
 }

@@ -51,7 +51,7 @@ static int write_account_init_file(struct data_context *d, char path[static DATA
         if (file == NULL)
                 return -errno;
         fprintf(file,
-                "set session sql_log_bin = 0;\n"
+                "set session sql_log_bin = 0, sql_log_off = 1;\n"
                 "create user if not exists '%s'@'localhost' identified %s;\n"
                 "grant all privileges on *.* to '%s'@'localhost' with grant option;\n",
                 d->settings.user, maria_flavor.socket_authentication, d->settings.user);

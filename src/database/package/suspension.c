@@ -90,6 +90,12 @@ static void update_suspension(struct data_context *d)
                 end_epoch(d, "it was started outside its unit");
 }
 
+/* A stop cannot be refused, but the primary can keep its role, and with it the data that a switchover would lose. */
+static bool stops_in_place(const struct data_context *d)
+{
+        return d->desired.stays && is_in_own_epoch(d) && d->engine->can_resume != NULL;
+}
+
 static bool awaits_long_write(struct data_context *d, uint64_t now)
 {
         bool waited = progress.awaits_write;
@@ -97,7 +103,8 @@ static bool awaits_long_write(struct data_context *d, uint64_t now)
         if (d->hold == DATA_HOLD_NONE)
                 progress.write_deadline = now + LONG_WRITE_WAIT_MS;
         progress.awaits_write = d->hold != DATA_HOLD_NONE && d->observed.long_write && !d->desired.alone &&
-                                !d->previous.out_of_service && now < progress.write_deadline;
+                                !stops_in_place(d) && !d->previous.out_of_service &&
+                                now < progress.write_deadline;
         if (progress.awaits_write && !waited)
                 data_log_event(d, "the primary keeps serving for up to %d s, until a long write has ended",
                                LONG_WRITE_WAIT_MS / 1000);
@@ -110,7 +117,7 @@ void data_suspension_inspect(struct data_context *d)
 
         update_suspension(d);
         track_stopped_data(d);
-        bool leaves = !awaits_long_write(d, now) && d->hold != DATA_HOLD_NONE;
+        bool leaves = !awaits_long_write(d, now) && d->hold != DATA_HOLD_NONE && !stops_in_place(d);
         if (!leaves || d->desired.moving)
                 progress.serves_until = now + SWITCHOVER_WAIT_MS;
         if (d->suspension != DATA_SUSPENDED || d->hold != DATA_HOLD_NONE || !d->has_desired) {
@@ -161,7 +168,8 @@ enum data_step_result data_suspension_step(struct data_context *d)
 {
         if (data_is_stopped_by_unit(d) && d->suspension == DATA_NOT_SUSPENDED && is_in_own_epoch(d) &&
             d->observed.role == DATA_ROLE_PRIMARY && d->engine->can_resume != NULL) {
-                if (d->hold != DATA_HOLD_NONE && !d->desired.alone && data_now_ms() < progress.serves_until)
+                if (d->hold != DATA_HOLD_NONE && !d->desired.alone && !stops_in_place(d) &&
+                    data_now_ms() < progress.serves_until)
                         return DATA_STEP_NEXT;
                 d->suspension = DATA_SUSPENDING;
                 return DATA_STEP_PENDING; /* haven-core learns of the suspension before clients do. */

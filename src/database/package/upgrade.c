@@ -64,6 +64,8 @@ static const char *find_obstacle(const struct data_context *d)
                 return "'manual-restart' is set";
         if (d->desired.alone)
                 return "maintenance mode is on";
+        if (d->desired.stays)
+                return "a switchover would lose data";
         if (data_pause_is_active() || d->replay_target != 0)
                 return "replay is paused";
         return data_now_ms() < upgrade.postponed_until ? upgrade.obstacle : NULL;

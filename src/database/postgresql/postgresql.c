@@ -312,6 +312,7 @@ static void run_housekeeping(struct data_context *d)
         pg_archive_maintain(d, thorough);
         if (pg->state.in_recovery) {
                 pg_clear_warning(d, PG_WARN_UNLOGGED);
+                pg_clear_warning(d, PG_WARN_SLOTS_BOUND);
                 pg_clear_warning(d, PG_WARN_REINDEX);
                 pg->unlogged.names_due = 0;
         } else {

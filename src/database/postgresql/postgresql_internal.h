@@ -106,6 +106,7 @@ enum pg_warning {
         PG_WARN_OVERRIDDEN,
         PG_WARN_SLOTS_STALE,
         PG_WARN_SLOTS_MISSING,
+        PG_WARN_SLOTS_BOUND,
         PG_WARN_SLOTS_LOST,
         PG_WARNING_COUNT
 };

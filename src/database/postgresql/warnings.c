@@ -38,9 +38,11 @@ void pg_warnings_report(struct data_context *d)
         data_set_warning(d, DATA_WARN_UNSAFE_COMMITS, pg->warning[PG_WARN_UNSAFE_COMMITS]);
         data_set_warning(d, DATA_WARN_LOG_NOT_ARCHIVED, pg->warning[PG_WARN_ARCHIVE]);
         data_set_warning(d, DATA_WARN_SLOTS_STALE, pg->warning[PG_WARN_SLOTS_STALE]);
-        data_set_warning(d, DATA_WARN_SLOTS_MISSING, pg->warning[PG_WARN_SLOTS_MISSING]);
+        data_set_warning(d, DATA_WARN_SLOTS_MISSING,
+                         pg->warning[d->observed.role == DATA_ROLE_PRIMARY ? PG_WARN_SLOTS_BOUND
+                                                                           : PG_WARN_SLOTS_MISSING]);
         data_set_warning(d, DATA_WARN_SLOTS_LOST, pg->warning[PG_WARN_SLOTS_LOST]);
-        data_set_warning(d, DATA_WARN_UNSAFE_TABLES, pg->warning[PG_WARN_UNLOGGED]);
+        data_set_warning(d, DATA_WARN_VOLATILE_TABLES, pg->warning[PG_WARN_UNLOGGED]);
         data_set_warning(
                 d, DATA_WARN_INDEXES,
                 pg->warning[pg->warning[PG_WARN_COLLATION][0] != '\0' ? PG_WARN_COLLATION : PG_WARN_REINDEX]);

@@ -4,8 +4,10 @@
 
 #include "base/array.h"
 #include "base/child/environment.h"
+#include "base/parse.h"
 #include "base/redact.h"
 #include "base/text.h"
+#include "config/resource/ocf.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -46,6 +48,13 @@ enum agent_server agent_server_type(const char *agent)
                 return AGENT_SERVER_POSTGRESQL;
         return text_list_contains("heartbeat:mysql,heartbeat:mariadb", agent) ? AGENT_SERVER_MYSQL
                                                                               : AGENT_SERVER_NONE;
+}
+
+bool agent_has_nothing_to_hand_over(const char *agent)
+{
+        return TEXT_IS_ONE_OF(agent, "heartbeat:Stateful", "pacemaker:Stateful", "heartbeat:conntrackd",
+                              "heartbeat:sg_persist", "heartbeat:mpathpersist", "heartbeat:galera",
+                              "linbit:drbd");
 }
 
 void agent_create_temp_directory(void)
@@ -136,11 +145,25 @@ static void add_standard_variables(struct variable_list *l, const struct agent_c
         variable_list_add(l, "OCF_RESKEY_CRM_meta_on_node_uuid=%s", call->node);
 }
 
+/* tgt acknowledges a write that is only in the page cache, which a failover loses. Of its backing stores, only the
+ * default one uses that cache and accepts the flag. The agent ignores the parameter for other implementations. */
+static void add_safe_defaults(struct variable_list *l, const struct config_resource *r)
+{
+        if (strcmp(config_as_ocf(r)->agent, "heartbeat:iSCSILogicalUnit") != 0 ||
+            config_ocf_find_parameter(r, "tgt_bsoflags="))
+                return;
+        const char *store = config_ocf_find_parameter(r, "tgt_bstype="),
+                   *type = config_ocf_find_parameter(r, "tgt_device_type=");
+        if ((!store || TEXT_IS_ONE_OF(store, "", "rdwr")) && (!type || TEXT_IS_ONE_OF(type, "", "disk")))
+                variable_list_add(l, "OCF_RESKEY_tgt_bsoflags=sync");
+}
+
 char **agent_build_environment(const struct agent_call *call)
 {
         struct variable_list list = {0};
 
         add_standard_variables(&list, call);
+        add_safe_defaults(&list, call->resource);
         for (char *const *parameter = config_as_ocf(call->resource)->parameters; parameter && *parameter;
              parameter++)
                 variable_list_add(&list, "OCF_RESKEY_%s", *parameter);

@@ -65,6 +65,8 @@ const char *agent_root_directory(void);
 const char *agent_path(const char *agent, char path[static AGENT_PATH_SIZE]);
 /* Returns the type of server that an agent such as "heartbeat:redis" manages. */
 enum agent_server agent_server_type(const char *agent);
+/* Returns whether a promotable agent is known to have no data of its own, or to replicate synchronously. */
+bool agent_has_nothing_to_hand_over(const char *agent);
 /* Returns the complete environment for a call as a NULL-terminated array, or NULL if memory runs out. The
  * caller frees it with argv_free(). */
 char **agent_build_environment(const struct agent_call *call);

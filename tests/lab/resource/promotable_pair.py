@@ -82,9 +82,11 @@ esac
 
 @pytest.fixture
 def start(servers):
-    def make(group, prepare):
+    def make(group, prepare, accept=""):
         """The third node only votes."""
         c = servers(nodes=3, groups=[group], prepare=FILTER + prepare, timing={**CALM, "dead": "10s"})
+        if accept:
+            c.reconfigure(c.text.replace("cluster lab {", "cluster lab {\n    accept = {%s}" % accept))
         c.start(wait=False)
         c.wait_group("db", timeout=180)
         return c
@@ -104,12 +106,12 @@ def wait_replica(c, name, agent="it", text="replicating"):
     c.wait_status(lambda s: {"node": name, "code": "eligible"} in s["groups"][0]["eligibility"], name + " is eligible")
 
 
-def start_pair(start, settings="", address=ADDRESS, server="sleep 3600"):
+def start_pair(start, settings="", address=ADDRESS, server="sleep 3600", accept="instance-unverified"):
     c = start(GROUP.replace(ADDRESS, address) % ("ocf it { agent = lab:pair  promotable = yes  %s }" % settings),
               "mkdir -p /var/ocf/resource.d/lab; cat >/var/ocf/resource.d/lab/pair <<'END'\n%sEND\n"
               "chmod -R a+rx /var/ocf; ln -s /usr/lib/ocf/lib /var/ocf; ln -s /usr/lib/ocf/resource.d/heartbeat /var/ocf/resource.d\n"
               "printf '[Service]\\nEnvironment=OCF_ROOT=/var/ocf\\n' >/etc/systemd/system/havend.service.d/ocf.conf\n"
-              "systemctl daemon-reload" % AGENT.replace("sleep 3600", server))
+              "systemctl daemon-reload" % AGENT.replace("sleep 3600", server), accept)
     first = c.owner("db")
     wait_replica(c, other(first), text=None)
     return c, first, other(first)

@@ -77,6 +77,24 @@ def test_expired_lease_removes_the_address_during_a_demotion(start, address):
     assert not calls(c[first], "stop"), "the demotion is still running"
 
 
+def test_switchover_of_an_unknown_agent_must_be_forced(start):
+    c, first, second = start_pair(start, accept="")
+    for words in ("move", "db", second), ("standby", first):
+        done = c.haven(*words, check=False)
+        assert done.returncode == 1 and "would lose data" in done.stderr and "lab:pair" in done.stderr, done
+    assert not calls(c[first], "demote")
+    assert [p["node"] for p in problems(c[first].status(), "instance-unverified")] == [""]
+    assert "data at risk: a failover or switchover can lose the last writes" in c[second].haven("status").stdout
+    c.haven("move", "db", second, "--force")
+
+
+@needs_redis
+def test_status_names_the_writes_that_a_failover_of_redis_loses(start):
+    c = start(GROUP % REDIS, REDIS_SETUP)
+    group = c["alpha"].status()["groups"][0]
+    assert "the last writes to ocf it" in group.get("failover_loss", "") and not group["switchover_loses"]
+
+
 def test_exit_of_a_replica_is_noticed_without_a_scheduled_health_check(start):
     c, first, second = start_pair(start)
     c[second].sh("kill -KILL $(cat /run/pid)")

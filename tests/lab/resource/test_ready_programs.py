@@ -203,6 +203,7 @@ def test_a_replica_that_does_not_start_is_reported(cluster, lab):
         c = power.cluster = cluster(timing=CALM, arbiter="none", service=None, extra=power.text(), groups=[
             group("db", "ocf db { agent = lab:db  promotable = yes  monitor-interval = 1s }")])
         install_agents(c, ["db"])
+        c.reconfigure(c.text.replace("cluster lab {", "cluster lab {\n    accept = {instance-unverified}"))
         c.start()
         c.wait_group("db", "alpha")
         wait_healthy(c)

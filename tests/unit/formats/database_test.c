@@ -117,6 +117,30 @@ static void test_unit_and_replay(void **state)
         assert_true(m.desired.moving && m.desired.goal == DATA_GOAL_PRIMARY);
 }
 
+/* Decodes a recorded message in which `old` has been replaced. */
+static void decode_changed(const char *label, const char *old, const char *fresh, enum data_message_type type)
+{
+        struct recording r = recording_get(MESSAGES, label);
+        const char *at = memmem(r.text, r.size, old, strlen(old));
+
+        assert_non_null(at);
+        const char *rest = at + strlen(old);
+        size_t n = text_format(text, sizeof(text), "%.*s%s%.*s", (int)(at - r.text), r.text, fresh,
+                               (int)(r.text + r.size - rest), rest);
+        assert_int_equal(data_message_decode(&m.settings, text, n, &m), type);
+}
+
+static void test_switchover_loss(void **state)
+{
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        decode_changed("desired", "{", "{\"stays\":true,", DATA_MESSAGE_DESIRED_STATE);
+        assert_true(m.desired.stays);
+        decode_changed("observed", "{}", "{\"volatile_tables\":\"carts\",\"unlogged_writes\":\"session 9\"}",
+                       DATA_MESSAGE_OBSERVED_STATE);
+        assert_string_equal(m.observed.warning[DATA_WARN_VOLATILE_TABLES], "carts");
+        assert_string_equal(m.observed.warning[DATA_WARN_UNLOGGED_WRITES], "session 9");
+}
+
 static void test_state_and_marker(void **state)
 {
         struct data_settings *s = &m.settings;
@@ -197,10 +221,11 @@ static void test_mariadb_stream(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_messages),         cmocka_unit_test(test_operation),
-                cmocka_unit_test(test_superseded),       cmocka_unit_test(test_unit_and_replay),
-                cmocka_unit_test(test_state_and_marker), cmocka_unit_test(test_mariadb_stream),
-                cmocka_unit_test(test_replay_target),    cmocka_unit_test(test_drbd_handler),
+                cmocka_unit_test(test_messages),        cmocka_unit_test(test_operation),
+                cmocka_unit_test(test_superseded),      cmocka_unit_test(test_unit_and_replay),
+                cmocka_unit_test(test_switchover_loss), cmocka_unit_test(test_state_and_marker),
+                cmocka_unit_test(test_mariadb_stream),  cmocka_unit_test(test_replay_target),
+                cmocka_unit_test(test_drbd_handler),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -581,7 +581,8 @@ static const char *format_command_response(const struct core *core, const struct
                 return cluster_command_error_text(error);
         int group = config_find_group(core->config, request->group);
         bool stays = group >= 0 && (core->config->group[group].everywhere ||
-                                    core->config->group[group].policy.failback == FAILBACK_MANUAL);
+                                    core->config->group[group].policy.failback == FAILBACK_MANUAL ||
+                                    planned_is_pinned(core->cluster, (uint8_t)group));
         snprintf(text, size, "done: the failure records are cleared, so %s can run on all its nodes again%s",
                  request->group, stays ? "" : " and moves to its preferred node");
         return text;

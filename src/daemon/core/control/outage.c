@@ -58,6 +58,16 @@ static const char *describe_pin(const struct core *core, const struct cluster_gr
                        : "a switchover would abort the work behind its maintenance page";
 }
 
+/* --force overrides all obstacles at once, so the operator must learn of a loss that another obstacle hides. */
+static void append_forced_loss(const struct core *core, struct planned_obstacle obstacle, char *text,
+                               size_t size)
+{
+        const struct problem *loss = core_problems_find_loss(core, obstacle.pinned, NULL);
+
+        if (loss)
+                append_formatted(text, size, "; group %s would then lose data: %s", loss->group, loss->cause);
+}
+
 bool core_describe_outage(const struct core *core, struct planned_obstacle obstacle, uint8_t node, char *text,
                           size_t size)
 {
@@ -67,7 +77,17 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
                 return false;
         uint8_t group = (uint8_t)__builtin_ctzll(obstacle.groups);
         const struct cluster_group *g = &core->settings->group[group];
-        if (obstacle.target == core_assignment(core, group)->owner && obstacle.target != NODE_NONE) {
+        const struct problem *loss = core_problems_find_loss(core, obstacle.pinned, NULL);
+        bool is_pinned =
+                obstacle.target == core_assignment(core, group)->owner && obstacle.target != NODE_NONE;
+        if (is_pinned && loss) {
+                text_format(
+                        text, size,
+                        "group %s would lose data: %s; nothing was changed; to accept the loss, add --force",
+                        loss->group, loss->cause);
+                return true;
+        }
+        if (is_pinned) {
                 text_format(
                         text, size,
                         "group %s cannot move now: %s; nothing was changed; to move it anyway, add --force",
@@ -88,6 +108,7 @@ bool core_describe_outage(const struct core *core, struct planned_obstacle obsta
         text_format(text, size,
                     "group %s%s would stop (%s); nothing was changed; to accept the outage, add --force",
                     g->name, more, reasons[0] ? reasons : "it has no other node");
+        append_forced_loss(core, obstacle, text, size);
         return true;
 }
 
@@ -106,5 +127,6 @@ bool core_describe_refusal(const struct core *core, struct planned_obstacle obst
         text_format(text, size,
                     "group %s cannot move: %s; nothing was changed; to move it anyway, add --force",
                     core->settings->group[group].name, reason);
+        append_forced_loss(core, obstacle, text, size);
         return true;
 }

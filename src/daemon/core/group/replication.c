@@ -58,6 +58,8 @@ static struct replica_placement get_replica_placement(const struct core *core, u
         const struct replica_view *view = engine_get_replica_view(core->engine, group);
         struct replica_placement p = {0};
 
+        for (uint64_t unit = core->settings->group[group].with | 1ULL << group; unit; unit &= unit - 1)
+                p.stays |= core->started[__builtin_ctzll(unit)].verification.may_lose_data;
         if (a && a->owner == core->self && a->from != NODE_NONE && a->from != core->self &&
             core_group_state_on(core, group, a->from, instant_now()) == GROUP_STARTED &&
             what_if_is_switchover(core->cluster, group, a->from)) {

@@ -20,6 +20,11 @@ static bool gives_prompt_result(const struct config_check *check)
         return check->type != CHECK_TRAP;
 }
 
+static const struct replica_view *get_replica_view(const struct core *core, int group)
+{
+        return core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
+}
+
 /* --- On a node that does not run the group --- */
 
 static bool node_checks_lack_result(const struct core *core)
@@ -39,10 +44,12 @@ static bool node_checks_lack_result(const struct core *core)
 void core_verification_on_problems(struct core *core, const struct problem_list *own)
 {
         struct verification_masks masks = {.pending = node_checks_lack_result(core) ? UINT64_MAX : 0};
+        uint64_t losing = 0;
 
         for (const struct problem *p = own->item; p < own->item + own->count; p++) {
                 int group = p->group[0] ? config_find_group(core->config, p->group) : -1;
                 uint64_t groups = group >= 0 ? 1ULL << group : p->group[0] ? 0 : UINT64_MAX;
+                losing |= p->loses_data ? groups : 0;
                 if (strcmp(p->node, core->config->node[core->self].name) != 0)
                         continue;
                 if (p->disqualifies && p->confirmed)
@@ -51,8 +58,12 @@ void core_verification_on_problems(struct core *core, const struct problem_list 
                          (group >= 0 && problem_type_of(p->code)->effect == EFFECT_UNVERIFIED))
                         masks.pending |= groups;
         }
-        for (size_t g = 0; g < core->config->group_count; g++)
-                core->started[g].verification.as_standby = (uint8_t)verification_from_masks(&masks, g);
+        for (size_t g = 0; g < core->config->group_count; g++) {
+                struct group_verification *v = &core->started[g].verification;
+                const struct replica_view *view = get_replica_view(core, (int)g);
+                v->as_standby = (uint8_t)verification_from_masks(&masks, g);
+                v->may_lose_data = losing >> g & 1 || (view && view->loss_unknown);
+        }
 }
 
 static enum verification verify_standby(const struct core *core, int group)
@@ -69,7 +80,8 @@ void core_verification_on_start(struct core *core, int group, bool trial)
 {
         struct group_verification *v = &core->started[group].verification;
 
-        *v = (struct group_verification){.is_trial = trial, .as_standby = v->as_standby};
+        *v = (struct group_verification){
+                .is_trial = trial, .as_standby = v->as_standby, .may_lose_data = v->may_lose_data};
         engine_forbid_restarts(core->engine, group, trial);
 }
 
@@ -125,8 +137,7 @@ static bool have_checks_passed(struct core *core, int group)
 /* A database counts as started while haven-data applies new settings to it. */
 static bool is_applying_settings(const struct core *core, int group)
 {
-        const struct replica_view *view =
-                core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
+        const struct replica_view *view = get_replica_view(core, group);
 
         return view && view->helper && data_helper_has_unproven_settings(view->helper);
 }
@@ -172,10 +183,10 @@ void core_verification_before_reload(struct core *core)
 
 static bool is_pinned(const struct core *core, int group)
 {
-        const struct replica_view *view =
-                core->settings->group[group].replicated ? engine_get_replica_view(core->engine, group) : NULL;
+        const struct replica_view *view = get_replica_view(core, group);
 
-        return (view && (view->status.long_write || view->status.warning[DATA_WARN_OUTSIDE_SOURCE][0])) ||
+        return core->started[group].verification.may_lose_data ||
+               (view && (view->status.long_write || view->status.warning[DATA_WARN_OUTSIDE_SOURCE][0])) ||
                shows_maintenance_page(core, &core->config->group[group]);
 }
 

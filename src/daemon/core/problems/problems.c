@@ -233,6 +233,19 @@ const struct problem *core_problems_find(const struct core *core, const struct p
         return NULL;
 }
 
+const struct problem *core_problems_find_loss(const struct core *core, uint64_t groups, char *const *accepted)
+{
+        const struct problem_list *list = core_problems_get_list(core);
+
+        for (const struct problem *p = list->item; p < list->item + list->count; p++) {
+                int group = p->loses_data ? config_find_group(core->config, p->group) : -1;
+                if (group >= 0 && groups & 1ULL << group &&
+                    !(p->severity == SEVERITY_WARNING && problem_is_accepted(accepted, p->code, p->object)))
+                        return p;
+        }
+        return NULL;
+}
+
 static const char *overall_health_name(const struct problem_collector *p)
 {
         if (p->cluster.count == 0)

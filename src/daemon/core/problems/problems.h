@@ -26,6 +26,10 @@ const struct problem_list *core_problems_get_list(const struct core *core);
  * `group` and `node` restrict the search unless they are NULL. */
 const struct problem *core_problems_find(const struct core *core, const struct problem_type *type,
                                          const char *group, const char *node);
+/* Returns the first problem in that list because of which a switchover would lose data of one of the groups in the
+ * mask, or NULL. The entries of `accepted` (problem_is_accepted()) exclude further warnings. */
+const struct problem *core_problems_find_loss(const struct core *core, uint64_t groups,
+                                              char *const *accepted);
 /* Copies the cluster's list of problems and its overall health into the status `v`. This node's problems are
  * collected again first, unless an event is being handled, a reload is in progress, or this process is
  * exiting. */

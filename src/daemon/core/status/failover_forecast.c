@@ -10,6 +10,7 @@
 #include "daemon/core/problems/clients.h"
 #include "daemon/core/problems/inspection.h"
 #include "daemon/core/problems/problems.h"
+#include "resource/agent/agent.h"
 #include "resource/types/ocf/storage_health.h"
 
 #include <stdarg.h>
@@ -353,6 +354,23 @@ static void list_unverified_conditions(const struct core *core, int group, uint8
         }
 }
 
+static void describe_loss(const struct core *core, int group, struct view_failover_forecast *forecast)
+{
+        const struct config_group *g = &core->config->group[group];
+        const struct problem *p =
+                core_problems_find_loss(core, core->settings->group[group].with | 1ULL << group, NULL);
+
+        forecast->switchover_loses = p != NULL;
+        if (p)
+                text_copy(forecast->loss, sizeof(forecast->loss), p->cause);
+        for (const struct config_resource *r = g->resource; !p && r < g->resource + g->resource_count; r++)
+                if (config_as_ocf(r)->promotable && !agent_has_nothing_to_hand_over(r->ocf.agent))
+                        text_format(
+                                forecast->loss, sizeof(forecast->loss),
+                                "a failover loses the last writes to ocf %s, unless its agent replicates synchronously",
+                                r->name);
+}
+
 void core_failover_forecast_view(const struct core *core, instant now, struct view *v)
 {
         struct failover_forecast f[GROUPS_MAX];
@@ -362,6 +380,8 @@ void core_failover_forecast_view(const struct core *core, instant now, struct vi
                 v->group[g].forecast = f[g].survival;
                 if (f[g].survival.node[0])
                         list_unverified_conditions(core, g, f[g].active, now, &v->group[g].forecast);
+                if (f[g].active != NODE_NONE && core->config->group[g].node_count > 1)
+                        describe_loss(core, g, &v->group[g].forecast);
                 if (!lacks_failover(core, g, &f[g]) || v->votes <= v->votes_needed)
                         continue;
                 if (!v->stops[0])

@@ -227,6 +227,19 @@ static const char *find_last_node(const struct core *core, const char *group)
         return node < 0 ? "" : core->config->node[node].name;
 }
 
+/* Returns why the group's move to `node` would lose data, or NULL. `fresh` may accept the loss. */
+static json_t *describe_loss(const struct core *core, const struct config *fresh, const char *group,
+                             const char *node)
+{
+        int old = config_find_group(core->config, group);
+        uint8_t owner = old < 0 ? NODE_NONE : group_owner(core, old);
+
+        if (owner == NODE_NONE || !node[0] || strcmp(node, core->config->node[owner].name) == 0)
+                return NULL;
+        const struct problem *p = core_problems_find_loss(core, 1ULL << old, fresh->accept);
+        return p ? view_json_string(p->cause) : NULL;
+}
+
 json_t *core_simulate_config(const struct core *core, const struct config *fresh, const json_t *changed)
 {
         auto_free struct cluster_settings *s = config_xcalloc(1, sizeof(*s));
@@ -241,12 +254,15 @@ json_t *core_simulate_config(const struct core *core, const struct config *fresh
         what_if_simulate(c, &(struct what_if_scenario){.group = CLUSTER_GROUPS_MAX, .is_planned = true}, to,
                          NULL);
         json_t *groups = json_object();
-        for (uint8_t g = 0; g < s->group_count; g++)
-                json_object_set_new(groups, s->group[g].name,
-                                    json_pack("{s:s, s:s, s:o}", "last_node",
-                                              find_last_node(core, s->group[g].name), "node",
-                                              to[g].to == NODE_NONE ? "" : s->node_name[to[g].to], "excluded",
-                                              list_excluded_nodes(core, c, s, g, &to[g])));
+        for (uint8_t g = 0; g < s->group_count; g++) {
+                const char *name = s->group[g].name,
+                           *node = to[g].to == NODE_NONE ? "" : s->node_name[to[g].to];
+                json_object_set_new(groups, name,
+                                    json_pack("{s:s, s:s, s:o, s:o*}", "last_node",
+                                              find_last_node(core, name), "node", node, "excluded",
+                                              list_excluded_nodes(core, c, s, g, &to[g]), "loss",
+                                              describe_loss(core, fresh, name, node)));
+        }
         return groups;
 }
 

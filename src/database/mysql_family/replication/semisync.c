@@ -222,33 +222,54 @@ static bool pause_writes_for_external_replica(struct data_context *d)
         return true;
 }
 
+void maria_warn_about_losses(struct data_context *d)
+{
+        struct maria_engine *m = maria_get_engine(d);
+        char text[DATA_WARNING_SIZE];
+
+        maria_scan_nontransactional_tables(d, false);
+        if (m->readiness.filter_pid == m->state.pid && m->readiness.filter[0] != '\0') {
+                text_format(text, sizeof(text),
+                            "the server was started with %s, which excludes changes from replication",
+                            m->readiness.filter);
+                data_set_warning(d, DATA_WARN_REPLICATION_FILTER, text);
+        }
+        if (m->table_names[0] != '\0') {
+                text_format(text, sizeof(text),
+                            "non-transactional tables can lose rows in a crash or failover%s: %s",
+                            m->tables.in_memory > 0 ? ", and MEMORY tables in a switchover" : "",
+                            m->table_names);
+                data_set_warning(
+                        d, m->tables.in_memory > 0 ? DATA_WARN_VOLATILE_TABLES : DATA_WARN_UNSAFE_TABLES,
+                        text);
+        }
+        if (m->unlogged_session[0] != '\0') {
+                text_format(
+                        text, sizeof(text),
+                        "session %s has set sql_log_bin = 0, so a failover or switchover loses its writes",
+                        m->unlogged_session);
+                data_set_warning(d, DATA_WARN_UNLOGGED_WRITES, text);
+        }
+        if (m->state.has_external_semisync)
+                data_set_warning(
+                        d, DATA_WARN_EXTERNAL_REPLICA,
+                        "an external replica (outside the cluster) acknowledges commits, so a failover or switchover can lose them");
+}
+
 void maria_set_primary_status(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        char filter[DATA_TEXT_SIZE] = "", tables[DATA_TEXT_SIZE] = "";
-        bool is_filtered = m->readiness.filter_pid == m->state.pid && m->readiness.filter[0] != '\0';
+        const char *filtered = d->observed.warning[DATA_WARN_REPLICATION_FILTER],
+                   *tables = d->observed.warning[m->tables.in_memory > 0 ? DATA_WARN_VOLATILE_TABLES
+                                                                         : DATA_WARN_UNSAFE_TABLES];
+        char filter[DATA_TEXT_SIZE] = "";
 
-        maria_scan_nontransactional_tables(d, false);
-        if (is_filtered)
-                text_format(filter, sizeof(filter),
-                            "; the server was started with %s, which excludes changes from replication",
-                            m->readiness.filter);
+        if (filtered[0] != '\0')
+                text_format(filter, sizeof(filter), "; %s", filtered);
         else if (m->config.binlog_filter_option[0] != '\0')
                 text_format(filter, sizeof(filter),
                             "; haven ignores %s in %s, because all changes must be replicated",
                             m->config.binlog_filter_option, m->config.file);
-        if (m->table_names[0] != '\0')
-                text_format(tables, sizeof(tables),
-                            "; non-transactional tables can lose rows in a crash or failover: %s",
-                            m->table_names);
-        if (is_filtered)
-                data_set_warning(d, DATA_WARN_REPLICATION_FILTER, filter + strlen("; "));
-        if (tables[0] != '\0')
-                data_set_warning(d, DATA_WARN_UNSAFE_TABLES, tables + strlen("; "));
-        if (m->state.has_external_semisync)
-                data_set_warning(
-                        d, DATA_WARN_EXTERNAL_REPLICA,
-                        "an external replica (outside the cluster) acknowledges commits, so no cluster node can be a synchronous replica");
         if (m->state.has_external_semisync)
                 data_set_status(
                         d,
@@ -264,7 +285,7 @@ void maria_set_primary_status(struct data_context *d)
                 data_set_status(d, "primary; %u commits are waiting for a replica that is not connected",
                                 m->state.waiting_commits);
         else
-                data_set_status(d, "primary%s%s", filter, tables);
+                data_set_status(d, "primary%s%s%s", filter, tables[0] != '\0' ? "; " : "", tables);
 }
 
 enum data_step_result maria_update_sync_set(struct data_context *d)

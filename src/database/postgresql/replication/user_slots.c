@@ -252,11 +252,26 @@ static void report_stale_slots(struct data_context *d, const PGresult *here, boo
 
 static const char *describe_slot_type(const PGresult *slots, int row)
 {
-        if (pg_get_bool(slots, row, COLUMN_PHYSICAL))
-                return "physical";
-        if (pg_get_bool(slots, row, COLUMN_FAILOVER))
-                return "logical, not synchronized yet";
-        return "logical";
+        return pg_get_bool(slots, row, COLUMN_PHYSICAL) ? "physical" : "logical, not synchronized yet";
+}
+
+static bool is_bound_to_server(const PGresult *slots, int row)
+{
+        return !pg_get_bool(slots, row, COLUMN_PHYSICAL) && !pg_get_bool(slots, row, COLUMN_FAILOVER);
+}
+
+/* On the primary, reports the slots of which no replica can have a copy. */
+static void report_bound_slots(struct data_context *d, const PGresult *here)
+{
+        struct pg_name_list names = {0};
+
+        for (int i = 0; i < PQntuples(here); i++)
+                if (is_bound_to_server(here, i) && !has_wal_status(here, i, "lost"))
+                        pg_name_list_add(&names, pg_get_string(here, i, COLUMN_NAME));
+        pg_set_list_warning(
+                d, PG_WARN_SLOTS_BOUND,
+                "a failover or switchover loses the logical replication slots without the failover option",
+                &names);
 }
 
 static void report_missing_slots(struct data_context *d, const PGresult *here, const PGresult *there)
@@ -269,7 +284,7 @@ static void report_missing_slots(struct data_context *d, const PGresult *here, c
                 bool is_physical = pg_get_bool(there, k, COLUMN_PHYSICAL);
                 int i = pg_find_row(here, name);
 
-                if (has_wal_status(there, k, "lost") ||
+                if (has_wal_status(there, k, "lost") || is_bound_to_server(there, k) ||
                     (i != -1 && pg_get_bool(here, i, is_physical ? COLUMN_PHYSICAL : COLUMN_SYNCED) &&
                      (is_physical || !has_wal_status(here, i, "lost"))))
                         continue;
@@ -310,6 +325,8 @@ void pg_user_slots_maintain(struct data_context *d)
                 else if (pg_get_bool(here, i, COLUMN_ACTIVE))
                         set_slot_marker(d, pg_get_string(here, i, COLUMN_NAME), NULL);
         report_lost_slots(d);
+        if (!pg->state.in_recovery)
+                report_bound_slots(d, here);
         if (!pg->state.streaming || !data_should_replicate_from_peer(d)) {
                 report_stale_slots(d, here, false);
                 pg_clear_warning(d, PG_WARN_SLOTS_MISSING);

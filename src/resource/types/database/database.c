@@ -233,6 +233,7 @@ static struct data_desired_state build_desired_state(const struct database_resou
                   instant_reached(instant_now(), instant_add(db->users_stopping_since, SESSION_GRACE_TIME));
         w.moving = db->view.status.out_of_service &&
                    (db->users_stopping || epoch_compare(k->epoch, w.epoch) > 0);
+        w.stays = db->placement.stays;
         w.wait = k->wait;
         w.may_join = k->may_join;
         return w;
@@ -248,7 +249,7 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                epoch_equal(a->hung, b->hung) && a->strict == b->strict &&
                a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
-               a->superseded == b->superseded && a->moving == b->moving &&
+               a->superseded == b->superseded && a->moving == b->moving && a->stays == b->stays &&
                strcmp(a->document, b->document) == 0;
 }
 
@@ -363,6 +364,7 @@ static void on_helper_status(void *user, const struct data_observed_state *is)
                 db->r.external_restart_end = is->suspended ? INSTANT_NEVER : instant_now();
         db->view.status = *is;
         replica_health_update(&db->health, &db->desired, is);
+        db->view.loss_unknown &= !replica_health_update_losses(&db->health, is);
         hang_detector_on_status(&db->hang, is);
         replica_switchover_check_catch_up(&db->switchover, &db->r, &db->placement);
         report_state_from_helper_status(db);
@@ -493,6 +495,7 @@ static int database_resource_init(struct resource *r)
          * to catch up before a switchover, because each write is applied before it is confirmed. */
         if (r->config.kind == RESOURCE_DRBD)
                 return 0;
+        as_database_resource(r)->view.loss_unknown = true;
         as_database_resource(r)->tick = loop_timer_new(r->context->setup.loop, on_tick, r);
         if (!as_database_resource(r)->tick)
                 return -ENOMEM;

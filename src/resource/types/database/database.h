@@ -16,6 +16,7 @@ struct replica_view {
          * received when it sent the report `status`. */
         uint32_t revision;
         bool unresponsive; /* The server is suspected of hanging. */
+        bool loss_unknown; /* No report has shown yet whether a switchover would lose data. */
         bool is_new;       /* See struct replica_report. */
         /* The supervisor of haven-data, or NULL if this node has no copy of the data. */
         struct data_helper *helper;
@@ -34,6 +35,7 @@ struct replica_placement {
         bool has_alternative;
         bool primary_is_leaving; /* havend or the server's unit is stopping on the source of `switchover`. */
         bool is_dropped; /* The source of `switchover` asks to remove this replica from the synchronous set. */
+        bool stays;      /* A switchover away from this node would lose data. */
 };
 
 struct engine;

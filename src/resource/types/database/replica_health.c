@@ -6,6 +6,8 @@
 #include "base/problem/types.h"
 #include "base/text.h"
 
+#include <string.h>
+
 /* A status report from haven-data counts as outdated after this time. haven-data normally reports every
  * second, and every 10 s while the server keeps failing. */
 #define REPORT_STALE_AFTER span_s(15)
@@ -40,6 +42,15 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_REFUSES_WRITES] = &problem_data_promotion_blocked,
         [DATA_WARN_COPIES_KEPT] = &problem_data_copies_kept,
         [DATA_WARN_COMMITS_LOCKED] = &problem_writes_suspended,
+        [DATA_WARN_VOLATILE_TABLES] = &problem_data_tables_unprotected,
+        [DATA_WARN_UNLOGGED_WRITES] = &problem_data_writes_unlogged,
+};
+
+/* On a primary, these warnings mean that a switchover would lose data. */
+static const bool is_loss[DATA_WARNING_COUNT] = {
+        [DATA_WARN_REPLICATION_FILTER] = true, [DATA_WARN_EXTERNAL_REPLICA] = true,
+        [DATA_WARN_SLOTS_MISSING] = true,      [DATA_WARN_VOLATILE_TABLES] = true,
+        [DATA_WARN_UNLOGGED_WRITES] = true,
 };
 
 static bool is_serving(const struct data_observed_state *is)
@@ -82,6 +93,32 @@ void replica_health_update(struct replica_health *h, const struct data_desired_s
         }
 }
 
+bool replica_health_update_losses(struct replica_health *h, const struct data_observed_state *is)
+{
+        if (is->role == DATA_ROLE_REPLICA && !is->suspended) {
+                memset(h->loss, 0, sizeof(h->loss));
+                return true;
+        }
+        if (is->role != DATA_ROLE_PRIMARY || is->suspended || is->answers_unknown)
+                return false;
+        for (int i = 0; i < DATA_WARNING_COUNT; i++)
+                text_copy(h->loss[i], sizeof(h->loss[i]), is_loss[i] ? is->warning[i] : "");
+        return true;
+}
+
+/* A warning has no delay here, because it would not be listed meanwhile. These problems outlast
+ * a restart of the server, during which the group must not fail back either. */
+static void raise_losses(const struct replica_health *h, const struct problem_sink *to)
+{
+        for (int i = 0; i < DATA_WARNING_COUNT; i++) {
+                if (!h->loss[i][0])
+                        continue;
+                struct problem *p = problem_raise(to, warning_types[i], "%s", h->loss[i]);
+                p->loses_data = true;
+                p->confirmed |= p->severity == SEVERITY_WARNING;
+        }
+}
+
 static bool primary_is_offline(const struct resource *r, const struct data_desired_state *want)
 {
         const struct engine_setup *setup = &r->context->setup;
@@ -100,6 +137,10 @@ static void raise_warning(const struct resource *r, const struct data_desired_st
                 p->severity = SEVERITY_SERVICE_DOWN;
         if (kind == DATA_WARN_COMMITS_LOCKED)
                 problem_set_remedy(p, "end the session that holds the lock, and take backups on a replica");
+        if (kind == DATA_WARN_RESTART_NEEDED && want->stays)
+                problem_set_remedy(
+                        p,
+                        "restart the primary in place with systemctl, because a switchover would lose data");
         /* A replica may be unable to copy the data until the primary runs the same release. */
         if (kind == DATA_WARN_RESTART_NEEDED && want->goal == DATA_GOAL_PRIMARY &&
             __builtin_popcountll(want->set) == 1)
@@ -141,6 +182,8 @@ void replica_health_report_problems(struct replica_health *h, const struct resou
         bool is_replica = want->goal != DATA_GOAL_PRIMARY;
 
         raise_if_commits_wait(h, r, want, to);
+        if (!is_replica)
+                raise_losses(h, to);
         if (h->reported_at.us == 0)
                 h->reported_at = to->now;
         if (!view->has_report || instant_reached(to->now, instant_add(h->reported_at, REPORT_STALE_AFTER))) {

@@ -20,11 +20,15 @@ struct replica_health {
          * server is not failing. */
         instant first_failed, last_failed;
         char failure[DATA_TEXT_SIZE]; /* The message of the last failure report. */
+        /* The primary's last known warnings of data that a switchover would lose. */
+        char loss[DATA_WARNING_COUNT][DATA_WARNING_SIZE];
 };
 
 /* Updates the failure and response times in `h`. Call it for each status report of haven-data. */
 void replica_health_update(struct replica_health *h, const struct data_desired_state *want,
                            const struct data_observed_state *is);
+/* Updates `h->loss`. Returns false if the report does not show these warnings, as during a restart of the server. */
+bool replica_health_update_losses(struct replica_health *h, const struct data_observed_state *is);
 /* Raises the current problems of the local database server or DRBD device. See `report_problems` in struct
  * resource_ops. */
 void replica_health_report_problems(struct replica_health *h, const struct resource *r,

@@ -195,11 +195,27 @@ static const char *promotable_status_detail(const struct resource *r)
         return p->detail[0] && (!r->text[0] || r->state == RESOURCE_STOPPED) ? p->detail : NULL;
 }
 
+/* The problem belongs to the group, so that it is in effect on a node before that node becomes the primary. */
+static void report_unverified_replication(const struct promotable_resource *p, const struct problem_sink *to)
+{
+        struct problem_sink about = *to;
+
+        if (p->server != AGENT_SERVER_NONE || agent_has_nothing_to_hand_over(p->r.config.ocf.agent))
+                return;
+        about.node = "";
+        problem_raise(
+                &about, &problem_instance_unverified,
+                "a failover or switchover can lose the last writes, because haven cannot verify the replication of %s",
+                p->r.config.ocf.agent)
+                ->loses_data = true;
+}
+
 static void promotable_report_problems(struct resource *r, const struct problem_sink *to)
 {
         struct promotable_resource *p = as_promotable_resource(r);
         bool starting = p->change == CHANGE_START && p->start_failures == 0;
 
+        report_unverified_replication(p, to);
         if (p->role == ROLE_PROMOTED && ocf_replication_is_unanswered(p))
                 problem_raise(to, &problem_instance_hung, "the primary does not answer");
         if (ocf_report_agent_problems(p->instance, to) || promotable_desired_role(p) != ROLE_UNPROMOTED ||

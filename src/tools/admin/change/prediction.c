@@ -405,12 +405,13 @@ static const json_t *find_predicted_placement(const struct admin_session *s, con
         return json_object_get(all, group);
 }
 
-static bool judge_group(const struct admin_session *s, const struct config_group *g,
+static void judge_group(const struct admin_session *s, const struct config_group *g,
                         const struct config *fresh, struct watched_group *watched,
                         char why[static ADMIN_ERROR_SIZE])
 {
         const char *running_on = json_get_string(view_json_find(s->status, "groups", g->name), "running_on");
-        const json_t *excluded = json_object_get(find_predicted_placement(s, g->name), "excluded");
+        const json_t *placement = find_predicted_placement(s, g->name),
+                     *excluded = json_object_get(placement, "excluded");
         char reasons[ADMIN_ERROR_SIZE] = "";
         bool has_node = false, check_fails = false;
 
@@ -425,9 +426,12 @@ static bool judge_group(const struct admin_session *s, const struct config_group
                 if (cause[0])
                         admin_fail(reasons, "%s\n  on %s: %s", reasons, name, cause);
         }
-        return (has_node && !check_fails) ||
-               admin_fail(why, "%sgroup %s would %s:%s\n", why, g->name,
-                          check_fails ? "fail a check" : "stop, and could start on no node", reasons);
+        if (!has_node || check_fails)
+                admin_fail(why, "%sgroup %s would %s:%s\n", why, g->name,
+                           check_fails ? "fail a check" : "stop, and could start on no node", reasons);
+        if (json_get_string(placement, "loss")[0])
+                admin_fail(why, "%sgroup %s would move to %s and lose data: %s\n", why, g->name,
+                           json_get_string(placement, "node"), json_get_string(placement, "loss"));
 }
 
 bool admin_judge_start_obstacles(const struct admin_session *s, const struct config *fresh,
@@ -437,7 +441,7 @@ bool admin_judge_start_obstacles(const struct admin_session *s, const struct con
         for (size_t i = 0; i < watch->count; i++) {
                 int g = config_find_group(fresh, watch->group[i].name);
                 if (g >= 0)
-                        (void)judge_group(s, &fresh->group[g], fresh, &watch->group[i], why);
+                        judge_group(s, &fresh->group[g], fresh, &watch->group[i], why);
         }
         return !why[0] || admin_fail(why, "%sto apply the change anyway, add --force", why);
 }

@@ -389,8 +389,17 @@ static void cli_db_restart(struct cli_db_context *run, const char *node)
 {
         struct restart_plan p = {0};
 
-        if (!cli_db_fetch_group_status(run, &p.group) || !select_nodes_to_restart(run, node, &p) ||
-            !check_server_configs(run, &p) || !restart_replicas(run, &p, p.group.node))
+        if (!cli_db_fetch_group_status(run, &p.group) || !select_nodes_to_restart(run, node, &p))
+                return;
+        if (p.selected[p.primary] && p.group.forecast.switchover_loses &&
+            !run->arguments->given[OPTION_FORCE]) {
+                cli_db_fail(
+                        run, p.group.node,
+                        "a switchover would lose data: %s; nothing was changed; restart the primary in place with systemctl, or add --force",
+                        p.group.forecast.loss);
+                return;
+        }
+        if (!check_server_configs(run, &p) || !restart_replicas(run, &p, p.group.node))
                 return;
         if (p.selected[p.primary] && !restart_by_switchover(run, &p))
                 return;

@@ -2,6 +2,7 @@
  * there, measures the outage with a test client, and moves the group back. */
 #include "tools/cli/check/obstacles.h"
 
+#include "api/view_json.h"
 #include "base/cleanup.h"
 #include "base/duration.h"
 #include "base/instant.h"
@@ -321,10 +322,16 @@ static enum cli_status clear_failures(const struct drill_context *d)
         return cli_command(d->args->socket, json_pack("{s:s, s:s}", "command", "clear", "group", d->group));
 }
 
+/* If the drill was forced despite a loss of data, so is the return. */
 static enum cli_status move_back(const struct drill_context *d)
 {
-        return cli_command(d->args->socket, json_pack("{s:s, s:s, s:s}", "command", "move", "group", d->group,
-                                                      "node", d->from));
+        json_auto_t *status = cli_request_quietly(d->args->socket, "status");
+        json_t *request = json_pack("{s:s, s:s, s:s}", "command", "move", "group", d->group, "node", d->from);
+
+        if (json_get_bool(view_json_find(json_object_get(status, "view"), "groups", d->group),
+                          "switchover_loses"))
+                cli_add_force(d->args, request);
+        return cli_command(d->args->socket, request);
 }
 
 /* Restores the service after a failover test in which the other node could not run the group. Ends the

@@ -59,13 +59,15 @@ static const struct view_group *find_unproven_group(const struct view *v, bool i
         return NULL;
 }
 
-static bool move_groups_here(const char *socket, const struct config *c)
+static bool move_groups_here(const char *socket, const struct config *c, bool is_trusted)
 {
         for (const struct config_group *group = c->group; group < c->group + c->group_count; group++) {
                 auto_free struct view *v = teardown_fetch_status(socket);
                 const struct view_group *g = v ? view_find_group(v, group->name) : NULL;
-                if (g && is_elsewhere(v, g) &&
-                    !tool_run_visibly(HAVEN(socket, "move", g->name, v->self), NULL))
+                if (!g || !is_elsewhere(v, g))
+                        continue;
+                const char *force = is_trusted && g->forecast.switchover_loses ? "--force" : NULL;
+                if (!tool_run_visibly(HAVEN(socket, "move", g->name, v->self, force), NULL))
                         return false;
         }
         return true;
@@ -94,7 +96,7 @@ static bool verify_groups(const char *socket, bool is_trusted)
 
 bool teardown_gather_groups(const char *socket, const struct config *c, bool is_trusted)
 {
-        if (!move_groups_here(socket, c) || !verify_groups(socket, is_trusted))
+        if (!move_groups_here(socket, c, is_trusted) || !verify_groups(socket, is_trusted))
                 return false;
         auto_free struct view *v = teardown_fetch_status(socket);
         for (int i = 0; v && i < v->node_count; i++)

@@ -39,6 +39,7 @@ export function drawGroupDetails(g, explanation, moves) {
             facts([["State", state(g.state)], ["Node", g.node], ["Since", g.since_us && `${clock(g.since_us)}, ${age(g.age_us)}`],
                    ["Reason", g.text && sentence(g.text)], ["Failed on", g.failed_on.replaceAll(" ", ", ")],
                    ["Last error here", g.failure], ["Failover", failover(g)], ["Not verified", g.survives_unverified],
+                   ["Data at risk", g.failover_loss],
                    ["Cannot be frozen", !g.everywhere && g.freeze_text && sentence(g.freeze_text)],
                    ["Epoch", g.epoch], ["Last drill", drill]]),
             moves,

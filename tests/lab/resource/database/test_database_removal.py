@@ -68,6 +68,7 @@ def test_removal_and_reinstallation(lab, servers, engine):
     assert int(query(s, "beta", "select count(*) from haven_rows")) > len(s.writer.acks())
     if engine == "postgresql":
         assert query(s, "beta", "select slot_name from pg_replication_slots; table cache").split() == ["mine", "1"]
+        query(s, "beta", "drop table cache")
     else:
         assert ".haven" not in query(s, "beta", "show databases")
 

@@ -255,7 +255,9 @@ def test_sessions_that_block_a_role_change_are_ended(request, lab, engine):
                 c.send_feedback(flush_lsn=1)
                 c.consume_stream(lambda message: None, keepalive_interval=1)""")
             wait_for(lambda: db.sql("alpha", "select active from pg_replication_slots where slot_name = 'feed'") == "t", 30, "it runs")
-        db.c.move_when_fit(GROUP, "beta")
+            db.c.haven("move", GROUP, "beta", "--force")  # This gives up the slot.
+        else:
+            db.c.move_when_fit(GROUP, "beta")
         db.wait_primary("beta")
 
         if engine == "mariadb":

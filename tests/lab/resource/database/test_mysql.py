@@ -593,6 +593,34 @@ def test_a_dump_that_bypasses_the_binary_log_causes_one_full_copy(start):
     assert said(c, "beta", COPIED) == before + 1 and said(c, "alpha", "--set-gtid-purged=OFF") == 1
 
 
+def test_writes_that_bypass_the_binary_log_reach_the_replica(start):
+    c = start(options={"performance_schema": 1})
+    alpha, beta, before = c.machine("alpha"), c.machine("beta"), said(c, "beta", COPIED)
+
+    def wait_copied(row):
+        wait_for(lambda: try_to_ask(beta, "select * from shop.customers where name = '%s'" % row), PATIENCE, "beta has " + row, 0.5)
+        wait_synchronous(c)
+
+    ask(alpha, "set sql_log_bin = 0", "insert into shop.customers values ('brief')", "set sql_log_bin = 1")
+    wait_copied("brief")
+    with connect(alpha) as session:
+        session.cursor().execute("set session sql_log_bin = off")
+        session.cursor().execute("insert into shop.customers values ('lasting')")
+        assert "session %d " % session.thread_id() in wait_problem(c, "data-writes-unlogged", node="alpha")["cause"]
+        done = c.haven("move", GROUP, "beta", check=False)
+        assert done.returncode == 1 and "would lose data" in done.stderr, done
+    wait_copied("lasting")
+    assert said(c, "beta", COPIED) == before + 2
+
+    # A session that writes nothing causes no copy.
+    (executed,), = ask(alpha, "select @@gtid_executed")
+    ask(alpha, "set sql_log_bin = 0", "analyze table shop.customers")
+    wait_for(lambda: ask(beta, "select gtid_subset(@@gtid_executed, '%s')" % executed) == ((0,),), 60, "haven has seen the session", 0.2)
+    c.move_when_fit(GROUP, "beta")
+    wait_synchronous(c)
+    assert said(c, "beta", COPIED) == before + 2 and said(c, "alpha", "has written with sql_log_bin") == 2
+
+
 def test_persisted_character_sets_do_not_prevent_a_full_copy(start):
     c = start()
     for machine in c.machines():

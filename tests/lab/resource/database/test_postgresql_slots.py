@@ -244,9 +244,12 @@ def test_slot_without_failover_is_a_warning_before_and_a_problem_after_its_loss(
     db = Publisher(request, lab, settings={"wal_level": "logical"})
     create = "select pg_create_logical_replication_slot('%s', 'pgoutput')"
     db.sql("alpha", create % "feed", create % "obsolete", create % "dropped")
-    assert "feed" in wait_problem(db.c, "data-slot-missing", node="beta", severity="warning")["cause"]
+    assert "feed" in wait_problem(db.c, "data-slot-missing", severity="warning")["cause"]
+    done = db.c.haven("move", GROUP, "beta", check=False)
+    assert done.returncode == 1 and "would lose data" in done.stderr and "feed" in done.stderr, done
     db.sql("alpha", "select pg_drop_replication_slot('dropped')")
-    db.switch_over("beta")
+    db.c.haven("move", GROUP, "beta", "--force")
+    db.wait_synchronous("beta")
     assert wait_problem(db.c, "data-slot-lost", node="beta")["cause"].endswith(": feed, obsolete")
 
     # The problem follows the primary until its remedy is applied.

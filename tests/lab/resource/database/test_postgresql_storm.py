@@ -62,6 +62,7 @@ class PostgreSQLStorm(DatabaseStorm):
         witness = Witness(self.lab) if nodes == 2 else None
         c = Cluster(self.lab, names, arbiter=witness.arbiter() if witness else "none", service=None,
                     groups=[group_text(GROUP, names, self.lab.floating(), failback="manual", first=kind.resource)])
+        c.reconfigure(c.text.replace("cluster lab {", "cluster lab {\n    accept = {data-tables-unprotected}"))
         if witness:
             run(haven_program(), "keygen", c.key_path)
             witness.serve("lab", c.key_path)

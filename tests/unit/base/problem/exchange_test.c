@@ -211,6 +211,23 @@ static void test_the_recorded_report_is_read(void **state)
                     p->since_us == 256);
         assert_string_equal(p->group, "web");
         assert_string_equal(p->remedy, "retry");
+        assert_false(p->loses_data);
+        problem_list_free(&list);
+}
+
+static void test_the_recorded_loss_is_read(void **state)
+{
+        static const char sample[] = "\x00\x16\x00\x05\0\0\0\0\0\0\x01\x00\x04lost\x02my\0\0\0\0";
+        struct problem_list list = {0};
+        uint8_t *bytes;
+        size_t n;
+
+        assert_int_equal(problem_list_decode(&list, (const uint8_t *)sample, sizeof(sample) - 1), 0);
+        assert_true(list.count == 1 && list.item[0].loses_data && !list.item[0].disqualifies);
+        assert_int_equal(problem_list_encode(&list, &bytes, &n), 0);
+        assert_int_equal(n, sizeof(sample) - 1);
+        assert_memory_equal(bytes, sample, n);
+        free(bytes);
         problem_list_free(&list);
 }
 
@@ -252,6 +269,7 @@ int main(void)
                 cmocka_unit_test_setup_teardown(test_damaged_data_is_never_read_beyond_its_end, set_up,
                                                 tear_down),
                 cmocka_unit_test(test_the_recorded_report_is_read),
+                cmocka_unit_test(test_the_recorded_loss_is_read),
                 cmocka_unit_test(test_a_problem_of_several_reports_is_listed_once),
         };
 
