@@ -396,6 +396,53 @@ static void test_no_handover_with_earlier_release(struct scenario_context *s)
         scenario_expect_sync_set(s, 5);
 }
 
+/* --- Slow disks (replication rule K17) --- */
+
+/* Sets the time of a write on each node's disk, and runs the simulation. */
+static void run_with_disks(struct scenario_context *s, uint16_t alpha, uint16_t beta, uint16_t gamma,
+                           int seconds)
+{
+        const uint16_t ms[] = {alpha, beta, gamma};
+
+        for (uint8_t i = 0; i < 3; i++)
+                world_set_service_faults(s->w, i, (struct service_faults){.write_ms = ms[i]});
+        scenario_run_for(s, span_s(seconds));
+}
+
+static void test_slow_replica_leaves_and_returns(struct scenario_context *s)
+{
+        run_with_disks(s, 2, 2, 2, 1);
+        run_with_disks(s, 2, 250, 2, 8);
+        scenario_expect_sync_set(s, 5);
+        scenario_expect_writes(s, span_ms(100));
+        run_with_disks(s, 2, 2, 2, 12);
+        scenario_expect_sync_set(s, 7);
+        /* After a relapse, the recovery must last twice as long. */
+        run_with_disks(s, 2, 250, 2, 8);
+        run_with_disks(s, 2, 2, 2, 12);
+        scenario_expect_sync_set(s, 5);
+        scenario_run_for(s, span_s(10));
+        scenario_expect_sync_set(s, 7);
+}
+
+static void test_replicas_that_are_not_slow(struct scenario_context *s)
+{
+        run_with_disks(s, 1, 40, 0, 8); /* A rotating disk beside a fast one, and an earlier release. */
+        scenario_expect_sync_set(s, 7);
+        run_with_disks(s, 1, 900, 0, 4); /* A short stall. */
+        scenario_expect_sync_set(s, 7);
+        run_with_disks(s, 300, 900, 900, 8); /* Heavy writing. */
+        scenario_expect_sync_set(s, 7);
+}
+
+static void test_strict_mode_keeps_a_slow_replica(struct scenario_context *s)
+{
+        run_with_disks(s, 2, 250, 2, 8);
+        scenario_expect_sync_set(s, 5);
+        run_with_disks(s, 2, 250, 250, 8);
+        scenario_expect_writes(s, span_ms(100));
+}
+
 const struct scenario scenarios_replica_modes[] = {
         {"replicas-asynchronous-one-fails",
          "K9: writes do not wait for an asynchronous replica that is unreachable",
@@ -464,4 +511,10 @@ const struct scenario scenarios_replica_modes[] = {
          THREE_NODE_CONFIG(.one_sync_replica = true, .never_promoted = 2), test_role_follows_never_promote},
         {"handover-earlier-release", "K13: the role stays where it is while a node runs an earlier release",
          THREE_NODE_CONFIG(.one_sync_replica = true), test_no_handover_with_earlier_release},
+        {"slow-replica", "K17: a replica with a slow disk leaves the set until it has recovered",
+         THREE_NODE_CONFIG(), test_slow_replica_leaves_and_returns},
+        {"slow-replica-not", "K17: a short stall, heavy writing or a cheaper disk changes nothing",
+         THREE_NODE_CONFIG(), test_replicas_that_are_not_slow},
+        {"slow-replica-strict", "K17: strict mode keeps its last replica, however slow",
+         THREE_NODE_CONFIG(.strict = true), test_strict_mode_keeps_a_slow_replica},
         {0}};

@@ -410,6 +410,7 @@ void sim_db_deliver_status_report(struct world *w, const struct sim_event *h)
                               &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
                                                       .group = h->group,
                                                       .replica_state = r.state,
+                                                      .write_ms = m->faults.write_ms,
                                                       .settled_revision = r.settled_revision,
                                                       .position = r.position.offset});
         if (r.is_primary)

@@ -206,6 +206,7 @@ struct service_faults {
         span connect_delay;                       /* migrate_to takes this much longer to reach the target */
         enum cluster_action_type migration_fails; /* a migration step that always fails; 0: none */
         bool promotion_fails;                     /* the database does not become the primary */
+        uint16_t write_ms;                        /* what haven-data measures on the database's disk */
         bool reports_late; /* a start reports success even after a stop was requested */
 };
 void world_set_service_faults(struct world *w, uint8_t node, struct service_faults faults);

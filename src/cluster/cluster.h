@@ -253,6 +253,7 @@ struct cluster_event {
          * replica_report); 0 if it is not. */
         uint32_t settled_revision;
         bool is_new_copy;                       /* CLUSTER_EV_REPLICA_STATE: see struct replica_report */
+        uint16_t write_ms;                      /* likewise */
         struct primary_report primary_report;   /* for CLUSTER_EV_PRIMARY_REPORT */
         struct verification_masks verification; /* for CLUSTER_EV_VERIFICATION */
         const char *text;                       /* explanation for operators; may be NULL */
@@ -564,6 +565,8 @@ struct replication_instructions {
         /* Nodes that are configured as asynchronous replicas and are not in `sync_set` (replication rule
          * K9). */
         uint64_t asynchronous;
+        uint64_t slow; /* For a primary: the replicas whose disks are too slow (replication rule K17). */
+        bool has_older_peer; /* Another node of the group runs a release below FEATURE_COMPARISON. */
         /* The operator's last choice of the group's data. With `stale`, there may be a later choice that this
          * node has not learned of (replication rule K12). */
         struct epoch data_choice;

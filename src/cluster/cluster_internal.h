@@ -311,6 +311,10 @@ struct replica_report replication_build_report(const struct cluster *c, uint8_t 
 struct replica_report replication_node_report(const struct cluster *c, uint8_t node, uint8_t g);
 instant replication_deadline(const struct cluster *c);
 
+/* replication/slow_replicas.c */
+/* Judges the replicas' disks after a report of the primary. Returns the replicas for which it should not wait. */
+uint64_t slow_replicas_update(struct cluster *c, uint8_t g);
+
 /* replication/sync_set.c */
 /* Returns whether all members support replicated data. Until then, no group with such data starts. */
 bool replication_is_supported(const struct cluster *c);

@@ -268,7 +268,10 @@ uint8_t release_max_feature_level(void);
 /* Feature level for the recovery rules that all nodes must apply alike, such as the handover of the
  * synchronous role. Like freezing, they do not raise the cluster's level. A change of the arbiter does. */
 #define FEATURE_RECOVERY 8
-#define FEATURE_NEWEST   FEATURE_RECOVERY
+/* Feature level for the comparison of DRBD's copies, which both nodes must configure alike. It does not raise the
+ * cluster's level. */
+#define FEATURE_COMPARISON 9
+#define FEATURE_NEWEST     FEATURE_COMPARISON
 
 #define LOCK_NAME_PREFIX '@' /* first character of every lock name, and of no group name */
 

@@ -149,6 +149,7 @@ struct group_replication {
         uint64_t position;
         uint32_t settled_revision; /* from the last CLUSTER_EV_REPLICA_STATE */
         bool is_new;               /* likewise */
+        uint16_t write_ms;         /* likewise */
         /* This node has seen itself outside the synchronous set. If it is in the set later, it must have
          * joined with its present data, which may then be marked as up to date. */
         bool was_out_of_sync;
@@ -176,6 +177,13 @@ struct group_replication {
                 instant paused_at; /* when commits may last have been waiting for a handover */
                 bool due;          /* the successor must now replace a synchronous replica */
         } handover;
+        /* The owner's verdict on the replicas' disks (replication/slow_replicas.c). */
+        struct slow_replicas {
+                uint64_t nodes;
+                instant confirmed_at[CLUSTER_NODES_MAX]; /* when a measurement last agreed with `nodes` */
+                instant recovered_at;
+                uint8_t relapses;
+        } slow;
 };
 
 /* The retries of a failed group (placement/retry.h). */

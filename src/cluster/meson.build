@@ -10,7 +10,8 @@ cluster_sources = files(
   'placement/early_probe.c', 'placement/eligibility.c', 'placement/obstacles.c',
   'placement/leader_decisions.c', 'placement/placement.c', 'placement/planned.c', 'placement/retry.c', 'placement/what_if.c',
   'replication/mirror_placement.c', 'replication/replication.c', 'consensus/forced_quorum.c',
-  'replication/fetch.c', 'replication/handover.c', 'replication/status_text.c', 'replication/sync_set.c', 'status/explain.c',
+  'replication/fetch.c', 'replication/handover.c', 'replication/slow_replicas.c', 'replication/status_text.c',
+  'replication/sync_set.c', 'status/explain.c',
   'status/placement_text.c', 'status/queries.c', 'status/quorum_status.c',
   'timing/delay_stats.c', 'timing/pauses.c', 'timing/restart_cost.c', 'timing/timing.c', 'timing/tuning.c')
 cluster_lib = static_library('cluster', cluster_sources, include_directories: inc, dependencies: base, c_args: optimize_sanitized)

@@ -112,6 +112,8 @@ struct replica_report {
         bool settled;
         /* The copy is blank, and nothing on the node shows that data is missing from it (replication rule K16). */
         bool is_new;
+        /* How long a durable write to the copy's disk takes at present; 0: unknown (replication rule K17). */
+        uint16_t write_ms;
         /* The node that owns the group under `epoch` requests that the nodes in `requested` become the
          * synchronous set. It repeats the request until the set is committed, or until a request with a
          * higher `serial` replaces it. */

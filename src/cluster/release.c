@@ -9,7 +9,8 @@
  *   5  FEATURE_MIGRATION: live migration
  *   6  FEATURE_DETACH: detached nodes
  *   7  FEATURE_FREEZE: frozen groups
- *   8  FEATURE_RECOVERY: recovery without an operator */
+ *   8  FEATURE_RECOVERY: recovery without an operator
+ *   9  FEATURE_COMPARISON: the comparison of DRBD's copies */
 uint8_t release_max_feature_level(void)
 {
         return FEATURE_NEWEST;

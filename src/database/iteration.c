@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "database/catch_up.h"
 #include "database/disk_space.h"
+#include "database/disk_speed.h"
 #include "database/error_text.h"
 #include "database/hang_detection.h"
 #include "database/operation.h"
@@ -114,6 +115,10 @@ int data_begin_primary_epoch(struct data_context *d)
 
         if (r != 0) {
                 log_error("cannot write %s/%s: %s", d->settings.data, DATA_MARKER_FILE, data_error_text(-r));
+                if (d->observed.role != DATA_ROLE_PRIMARY) { /* Let the cluster choose again. */
+                        d->persistent.led = d->desired.epoch;
+                        data_end_primary_epoch(d);
+                }
                 return r;
         }
         const struct data_persistent_state before = d->persistent;
@@ -320,7 +325,8 @@ static void update_data_marker_file(struct data_context *d)
                      (epoch_equal(w->epoch, d->persistent.epoch) && w->serial > d->persistent.serial);
 
         if (!d->has_desired || d->empty || data_file_error() != NULL ||
-            d->observed.data < DATA_REPLICA_UNVERIFIED)
+            d->observed.data < DATA_REPLICA_UNVERIFIED ||
+            (d->persistent.suspect && d->settings.disk[0] != '\0'))
                 return;
         /* Data that the cluster has just chosen gets its marker with the promotion. An earlier marker would
          * make it look like a replica's data, which must never have belonged to a primary. */
@@ -574,6 +580,7 @@ static void inspect_server(struct data_context *d)
                 d->promoting = false;
         data_suspension_inspect(d);
         data_hang_detect(d);
+        data_disk_speed_update(d);
         data_catch_up_check_replica(d);
         end_client_sessions_if_requested(d);
         update_lag(d);

@@ -9,8 +9,8 @@ data_configure = declare_dependency(link_with: data_configure_lib, dependencies:
 # Manages a database server. Each engine is a plugin, so that its client library is loaded only when it is used.
 # The program exports the code that the engines share.
 helpers += {'haven-data': {
-  'sources': files('catch_up.c', 'disk_space.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c', 'operation.c',
-                   'process.c', 'replace_data.c', 'replay_pause.c', 'replay_target.c', 'role.c', 'trial.c', 'package/mounts.c',
+  'sources': files('catch_up.c', 'disk_space.c', 'disk_speed.c', 'hang_detection.c', 'iteration.c', 'keep_data.c', 'main.c',
+                   'operation.c', 'process.c', 'replace_data.c', 'replay_pause.c', 'replay_target.c', 'role.c', 'trial.c', 'package/mounts.c',
                    'package/unit.c', 'package/suspension.c', 'package/upgrade.c'),
   'dependencies': [child_blocking, data_ipc, cc.find_library('dl', required: false)],
   'link_whole': [helper_lib, data_ipc_lib],

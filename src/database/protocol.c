@@ -41,6 +41,7 @@ static const char *const warning_keys[DATA_WARNING_COUNT] = {
         [DATA_WARN_COMMITS_LOCKED] = "locked",
         [DATA_WARN_VOLATILE_TABLES] = "volatile_tables",
         [DATA_WARN_UNLOGGED_WRITES] = "unlogged_writes",
+        [DATA_WARN_COPIES_DIFFER] = "differ",
 };
 
 const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT_SIZE])
@@ -337,6 +338,10 @@ static void map_desired_state(const struct codec *c, struct data_desired_state *
         JSON_MAP_BOOL(c->map, "stale", want->stale);
         JSON_MAP_BOOL(c->map, "superseded", want->superseded);
         map_nodes(c, "source", &want->source, UNKNOWN_IS_IGNORED);
+        if (json_map_optional(c->map, want->slow != 0))
+                map_nodes(c, "slow", &want->slow, UNKNOWN_IS_IGNORED);
+        if (json_map_optional(c->map, want->has_older_peer))
+                JSON_MAP_BOOL(c->map, "older_peer", want->has_older_peer);
         if (json_map_optional(c->map, want->moving))
                 JSON_MAP_BOOL(c->map, "moving", want->moving);
         if (json_map_optional(c->map, want->stays))
@@ -395,6 +400,8 @@ static void map_observed_state(const struct codec *c, struct data_observed_state
         map_epoch(c, "left", &is->left);
         MAP_ENUM(c, "data", is->data, replica_state_names);
         JSON_MAP_BOOL(c->map, "full", is->full);
+        if (json_map_optional(c->map, is->write_ms != 0))
+                MAP_NUMBER(c, "write_ms", is->write_ms, UINT16_MAX);
         if (has_field(c, "lag", is->lag != DATA_LAG_UNKNOWN))
                 MAP_NUMBER(c, "lag", is->lag, UINT32_MAX);
         else if (!c->map.reading)

@@ -182,6 +182,10 @@ struct data_desired_state {
         /* While there is no primary, the replica from which to fetch missing writes (replication rule K14). Has
          * at most one node. If the engine can do that, haven-data also sets `owner` to that node. */
         uint64_t source;
+        /* For DRBD: the replicas whose disks are too slow to be connected, and whether the peer runs a release that does
+         * not compare the copies. */
+        uint64_t slow;
+        bool has_older_peer;
         /* Changes whenever this node has lost its state or has gone back in time (rule 55). */
         uint32_t lineage;
         /* No other online node of the group has confirmed yet that this node has not gone back in time. */
@@ -250,6 +254,7 @@ enum data_warning {
         DATA_WARN_COMMITS_LOCKED,      /* A client's global lock keeps all commits of the primary waiting. */
         DATA_WARN_VOLATILE_TABLES,     /* Some tables lose their rows even in a switchover. */
         DATA_WARN_UNLOGGED_WRITES,     /* A session's writes bypass the binary log. */
+        DATA_WARN_COPIES_DIFFER,       /* A comparison has found blocks that differ from the primary's. */
         DATA_WARNING_COUNT
 };
 
@@ -273,8 +278,9 @@ struct data_observed_state {
         bool suspended; /* The primary of `epoch` is stopping, stopped or starting (package/suspension.h). */
         bool out_of_service; /* The server's unit was stopped, or a suspended primary has not returned. */
         enum data_replica_state data;
-        bool full;    /* The disk is nearly full, so another node should be preferred. */
-        uint32_t lag; /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
+        bool full;         /* The disk is nearly full, so another node should be preferred. */
+        uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
+        uint32_t write_ms; /* The usual duration of a durable write (disk_speed.h), or 0 if unknown. */
         /* The replication position, or 0 if unknown. Positions can be compared only between servers whose
          * data has not diverged. */
         uint64_t position;

@@ -397,6 +397,16 @@ static bool knows_last_data_choice(const struct cluster *c, uint8_t g, const str
                epoch_equal(newest->data_choice, a->data_choice);
 }
 
+static bool has_older_peer(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t left = without_self(c, group_node_mask(c, g)); left; left &= left - 1) {
+                uint8_t level = c->peer[__builtin_ctzll(left)].status.feature_level;
+                if (level != 0 && level < FEATURE_COMPARISON)
+                        return true;
+        }
+        return false;
+}
+
 static struct replication_instructions build_replication_instructions(const struct cluster *c, uint8_t g)
 {
         const struct group_replication *k = &c->replication[g];
@@ -421,6 +431,7 @@ static struct replication_instructions build_replication_instructions(const stru
                                                                          : NODE_NONE;
         }
         s.strict = c->settings->group[g].strict;
+        s.has_older_peer = has_older_peer(c, g);
         s.asynchronous = asynchronous_replicas(c, g) & ~s.sync_set;
         if (holds_group(c, g)) {
                 /* A node that holds the group must not become a replica, because clients still reach it at
@@ -428,6 +439,7 @@ static struct replication_instructions build_replication_instructions(const stru
                 s.upstream = NODE_NONE;
                 s.wait = k->request.wait | k->joining;
                 s.may_join = k->joining;
+                s.slow = k->slow.nodes;
         }
         return s;
 }
@@ -440,7 +452,7 @@ static bool instructions_equal(const struct replication_instructions *a,
                a->upstream == b->upstream && a->source == b->source && a->wait == b->wait &&
                a->may_join == b->may_join && a->strict == b->strict && a->asynchronous == b->asynchronous &&
                epoch_equal(a->data_choice, b->data_choice) && a->stale == b->stale &&
-               a->superseded == b->superseded;
+               a->superseded == b->superseded && a->slow == b->slow && a->has_older_peer == b->has_older_peer;
 }
 
 void replication_update_instructions(struct cluster *c)
@@ -455,6 +467,7 @@ void replication_update_instructions(struct cluster *c)
                         /* Reports from an earlier epoch say nothing about the next one. */
                         k->report = (struct primary_report){0};
                         k->joining = 0;
+                        k->slow = (struct slow_replicas){0};
                 }
                 struct replication_instructions s = build_replication_instructions(c, g);
                 if (k->instructions.revision && instructions_equal(&s, &k->instructions))
@@ -484,6 +497,7 @@ static void on_primary_report(struct cluster *c, const struct cluster_event *eve
                         k->responded_at[i] = k->marked_at[i] = c->now;
         k->primary_reported = true;
         k->report = event->primary_report;
+        k->report.responsive &= ~slow_replicas_update(c, event->group);
 }
 
 void replication_handle_event(struct cluster *c, const struct cluster_event *event)
@@ -498,6 +512,7 @@ void replication_handle_event(struct cluster *c, const struct cluster_event *eve
         c->changed |= k->state != event->replica_state || k->settled_revision != event->settled_revision ||
                       k->is_new != event->is_new_copy;
         k->is_new = event->is_new_copy;
+        k->write_ms = event->write_ms;
         k->settled_revision = event->settled_revision;
         k->state = event->replica_state;
         k->position = event->position;
@@ -511,6 +526,7 @@ struct replica_report replication_build_report(const struct cluster *c, uint8_t 
         struct replica_report s = {.group = c->settings->group[g].id,
                                    .state = k->state,
                                    .is_new = k->is_new,
+                                   .write_ms = k->write_ms,
                                    .position = k->position,
                                    .settled = replication_is_settled(c, g),
                                    .primary_exited = c->ownership[g].primary_exited};

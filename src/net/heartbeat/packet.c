@@ -474,13 +474,14 @@ static void encode_replica_reports(struct writer *w, const struct message *m)
         writer_end_part(w, content);
 }
 
-/* Encodes SECTION_SYNC_CANDIDATES or SECTION_LAST_SYNC_SETS. */
+/* Encodes SECTION_SYNC_CANDIDATES, SECTION_WRITE_TIMES or SECTION_LAST_SYNC_SETS. */
 static void encode_replica_details(struct writer *w, const struct message *m, uint8_t tag)
 {
         uint8_t *content = NULL;
 
         for (size_t i = 0; i < m->replica_count; i++) {
                 if ((tag == SECTION_SYNC_CANDIDATES ? m->replica[i].candidates
+                     : tag == SECTION_WRITE_TIMES   ? m->replica[i].write_ms
                                                     : m->replica[i].last_known.set) == 0)
                         continue;
                 if (content == NULL)
@@ -488,6 +489,8 @@ static void encode_replica_details(struct writer *w, const struct message *m, ui
                 writer_put_u32(w, m->replica[i].group);
                 if (tag == SECTION_SYNC_CANDIDATES)
                         writer_put_u64(w, m->replica[i].candidates);
+                else if (tag == SECTION_WRITE_TIMES)
+                        writer_put_u16(w, m->replica[i].write_ms);
                 else
                         last_sync_set_put(w, &m->replica[i].last_known);
         }
@@ -578,6 +581,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         encode_group_numbers(&w, m, SECTION_REPAIRS);
         encode_replica_details(&w, m, SECTION_LAST_SYNC_SETS);
         encode_delayed_stops(&w, m);
+        encode_replica_details(&w, m, SECTION_WRITE_TIMES);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -735,6 +739,8 @@ static void decode_replica_details(struct reader *r, struct message *m, uint8_t 
                 *good = i < m->replica_count;
                 if (*good && tag == SECTION_SYNC_CANDIDATES)
                         m->replica[i].candidates = reader_get_u64(r);
+                else if (*good && tag == SECTION_WRITE_TIMES)
+                        m->replica[i].write_ms = reader_get_u16(r);
                 else if (*good)
                         *good = last_sync_set_get(r, &m->replica[i].last_known);
         }
@@ -800,6 +806,7 @@ static enum packet_result decode_section(uint8_t tag, struct reader *r, struct m
                 break;
         case SECTION_REPLICA_REPORTS: decode_replica_reports(r, m, &good); break;
         case SECTION_SYNC_CANDIDATES:
+        case SECTION_WRITE_TIMES:
         case SECTION_LAST_SYNC_SETS: decode_replica_details(r, m, tag, &good); break;
         case SECTION_PENALTY: m->penalty = reader_get_u16(r); break;
         case SECTION_DELAY_REPORT: decode_delay_report(r, &m->delays, &good); break;

@@ -79,6 +79,9 @@ enum packet_section_tag {
         /* The masks of group_report.awaits_programs and still_serves (two u64), by the position of each group in
          * SECTION_GROUP_REPORTS. Must come after that section. Absent if both are 0. */
         SECTION_DELAYED_STOPS,
+        /* For each group with replica_report.write_ms: group u32, milliseconds u16. Must come after
+         * SECTION_REPLICA_REPORTS. */
+        SECTION_WRITE_TIMES,
         SECTION_TAG_COUNT,
 };
 

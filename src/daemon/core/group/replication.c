@@ -134,6 +134,7 @@ void core_replication_on_report(struct core *core, int group)
                                                     .group = (uint8_t)group,
                                                     .replica_state = states[v->status.data],
                                                     .is_new_copy = v->is_new,
+                                                    .write_ms = (uint16_t)v->status.write_ms,
                                                     .position = v->status.position,
                                                     .settled_revision = v->status.settled ? v->revision : 0,
                                                     .text = v->status.text});

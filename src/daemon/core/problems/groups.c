@@ -186,6 +186,23 @@ static void raise_async_replica_problems(const struct core *core, int group, con
                         about.node, delay.us ? " in addition to its configured delay" : "", own->status.text);
 }
 
+/* Only the primary's node has the verdict. */
+static void raise_slow_replica_problems(const struct core *core, uint8_t group, const struct problem_sink *to)
+{
+        struct problem_sink about = *to;
+
+        for (uint64_t left = cluster_replication_instructions(core->cluster, group).slow; left;
+             left &= left - 1) {
+                uint8_t node = (uint8_t)__builtin_ctzll(left);
+                about.node = core->config->node[node].name;
+                problem_raise(
+                        &about, &problem_replica_slow,
+                        "the disk of the replica on %s has been too slow; a write now takes %u ms there, and %u ms on the primary",
+                        about.node, cluster_replica_report(core->cluster, group, node).write_ms,
+                        cluster_replica_report(core->cluster, group, (uint8_t)core->self).write_ms);
+        }
+}
+
 static void raise_replica_problems(const struct core *core, int group, uint8_t primary,
                                    const struct problem_sink *to)
 {
@@ -212,6 +229,7 @@ static void raise_replica_problems(const struct core *core, int group, uint8_t p
                         p, "repair the replica, and the switchover continues; 'haven online %s' cancels it",
                         core->config->node[primary].name);
         }
+        raise_slow_replica_problems(core, (uint8_t)group, to);
         if (primary != core->self && g->asynchronous & 1ULL << core->self)
                 raise_async_replica_problems(core, group, to);
         for (size_t i = 0; i < g->node_count; i++) {

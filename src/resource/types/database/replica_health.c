@@ -44,6 +44,7 @@ static const struct problem_type *const warning_types[DATA_WARNING_COUNT] = {
         [DATA_WARN_COMMITS_LOCKED] = &problem_writes_suspended,
         [DATA_WARN_VOLATILE_TABLES] = &problem_data_tables_unprotected,
         [DATA_WARN_UNLOGGED_WRITES] = &problem_data_writes_unlogged,
+        [DATA_WARN_COPIES_DIFFER] = &problem_data_copies_differ,
 };
 
 /* On a primary, these warnings mean that a switchover would lose data. */
@@ -141,6 +142,11 @@ static void raise_warning(const struct resource *r, const struct data_desired_st
                 problem_set_remedy(
                         p,
                         "restart the primary in place with systemctl, because a switchover would lose data");
+        if (kind == DATA_WARN_COPIES_DIFFER)
+                problem_set_remedy(
+                        p,
+                        "find the damaged disk as haven-volume(8) describes; if it is this node's, run 'haven volume rebuild %s %s'",
+                        r->group, r->context->setup.config->node[r->context->setup.self].name);
         /* A replica may be unable to copy the data until the primary runs the same release. */
         if (kind == DATA_WARN_RESTART_NEEDED && want->goal == DATA_GOAL_PRIMARY &&
             __builtin_popcountll(want->set) == 1)

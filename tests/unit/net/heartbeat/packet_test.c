@@ -249,6 +249,20 @@ static void repairs_and_last_sync_sets_are_sent_as_recorded(void **state)
         assert_memory_equal(body, golden, n);
 }
 
+static void write_times_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-write-time.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.replica_count = 1;
+        message.replica[0] = (struct replica_report){.group = message.group[1].group, .write_ms = 250};
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_int_equal(back.replica[0].write_ms, 250);
+}
+
 static void delayed_stops_are_sent_as_recorded(void **state)
 {
         uint8_t golden[PACKET_BODY_MAX];
@@ -702,6 +716,7 @@ int main(void)
                 cmocka_unit_test(partial_groups_are_sent_as_recorded),
                 cmocka_unit_test(groups_out_of_service_are_sent_as_recorded),
                 cmocka_unit_test(delayed_stops_are_sent_as_recorded),
+                cmocka_unit_test(write_times_are_sent_as_recorded),
                 cmocka_unit_test(kept_connections_are_sent_as_recorded),
                 cmocka_unit_test(verifications_are_sent_as_recorded),
                 cmocka_unit_test(repairs_and_last_sync_sets_are_sent_as_recorded),
