@@ -697,8 +697,10 @@ the group. Before it overwrites the other disk, in this case or after *--accept-
 date and the epoch. *haven files* lists the snapshots, which take up space and slow down writes until you remove them.
 
 A diverged disk that is not a logical volume is left unchanged, unless *keep* is *no*, and the group runs without a replica. See
-_split-brain.md_. Run *drbdadm invalidate NAME* on a node whose backing disk was reverted while DRBD was down, because DRBD would take it
-for up to date.
+_split-brain.md_.
+
+haven recognizes a machine that was reverted to a snapshot, and copies the whole disk again. If you revert only the backing disk, for example
+by merging an LVM snapshot, run *haven volume rebuild* for that node (*haven-volume*(8)).
 
 A replica that was promoted outside haven, for example with *drbdadm primary*, may have lost acknowledged writes, so haven does not promote
 it until it has been resynchronized. The replica stays disconnected until the other node has been promoted, because DRBD could otherwise

@@ -31,9 +31,9 @@ section: a database server on a volume is a *service*. _NAME_ must be unique on 
 	Whether all paths are moved out of the volume, whatever *paths* and the projects say. Default: no.
 
 *size* = _SIZE_
-	The size of the backing store on each node, at least 32M. With 0, a new volume gets twice the size of its data, rounded up to whole
-	gigabytes. Raising the value grows the volume without an interruption, as soon as both nodes are online. A volume never shrinks.
-	Default: 0.
+	The size of the backing store on each node, at least 32M. Raising the value grows the volume without an interruption, as soon as both
+	nodes are online. With 0, a new volume gets twice the size of its data, rounded up to whole gigabytes, and grows by itself; see
+	*GROWTH*. A volume never shrinks. Default: 0.
 
 *volume-group* = _TEXT_
 	An LVM volume group, in which haven creates the logical volumes *haven-*_NAME_ and *haven-*_NAME_*+meta*. Without it, the backing
@@ -81,6 +81,24 @@ it stops the group's services that were started by hand, and kills other process
 The volume stores numeric owners. *volume-owners-differ* reports a user or group that has another ID on the standby. haven compares about 30
 accounts that own files, those with the lowest IDs.
 
+# GROWTH
+
+A volume without *size* grows when two thirds of its blocks or inodes are in use, or when an added path does not fit. It grows toward twice
+the size of its files, in steps of at most 8 GB, and only while both nodes are online. Each node keeps a tenth of its disk or volume group
+free for itself, but at least 2 GB or a quarter, whichever is less. It keeps a tenth of the volume's size free too, for snapshots.
+
+New space is usable when both nodes have filled it with zeros. Before a bulk write of more than a third of the volume, set *size*.
+
+# DAMAGE
+
+haven copies the primary's data again to a node that was reverted to a snapshot, whose backing files were replaced, truncated or emptied,
+or whose replica has lost its superblock. If that happens to the primary, the group fails over first.
+
+A backing file that is deleted while it is in use keeps working until the node reboots, and *volume-store-lost* reports that. haven gives
+the standby a new file, and moves the group if the primary needs one too.
+
+Other damage is found by a regular comparison of the copies; see *haven-volume*(8).
+
 # REMOVING A PATH OR THE VOLUME
 
 When a path is removed from *paths*, haven copies its current data back to the own disk of the active node, in the same two steps. The
@@ -95,8 +113,8 @@ path, and purging it deletes no backing store.
 # FILES
 
 _/var/lib/haven-data/GROUP.NAME/volume.img_, _volume.meta_
-	The backing files. Exclude them from backups, and back up the paths on the active node instead. Never write to them. If haven is not
-	running, *mount -o ro,noload* shows the data of _volume.img_ below _paths_.
+	The backing files. Exclude them from backups, and back up the paths on the active node instead. Never write to them or mount them;
+	*haven-volume*(8) shows how to read a copy.
 
 _/var/lib/haven-data/GROUP.NAME/volume-in-use_
 	Exists while the volume holds a path. Delete this file on a node that was offline while the volume was emptied and removed.
@@ -106,4 +124,4 @@ _/run/haven-volumes/NAME_
 
 # SEE ALSO
 
-*haven.conf*(5), *haven-databases*(5), *haven-mirror*(5), *haven-filesystem*(5)
+*haven-volume*(8), *haven.conf*(5), *haven-databases*(5), *haven-mirror*(5), *haven-filesystem*(5)

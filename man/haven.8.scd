@@ -176,6 +176,9 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 *database* *status*|*pause*|*replay*|*resume*|*restart*|*rebuild*|*adopt* _GROUP_ [_NODE_] [*--accept-loss*] [*--force*] [*--json*]
 	Pauses, restarts or rebuilds a PostgreSQL, MariaDB or MySQL server, or starts the group with restored data. See *haven-database*(8).
 
+*volume* *verify*|*rebuild* _GROUP_ [_NODE_] [*--accept-loss*] [*--json*]
+	Compares the two copies of a volume or a DRBD disk, or replaces the replica with a new copy. See *haven-volume*(8).
+
 *drill* _GROUP_ [*-p*|*--port* _PORT_] [*--force*]
 	Tests a failover; run it on the active node. It simulates a failure of the group, measures the outage, and moves the group back. Alerts
 	are sent as for a real failure, and *haven status* shows the result of the last drill. After a real crash, the failure timeout adds to

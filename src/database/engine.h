@@ -25,6 +25,7 @@
 #define DATA_TIMEOUT_MS 1000
 
 struct data_context;
+struct data_operation_request;
 struct data_operations;
 struct data_role_phases;
 
@@ -76,6 +77,12 @@ struct data_engine {
         /* Functions for the operations of `haven database` (operation.h); NULL if the engine supports
          * none. */
         const struct data_operations *operations;
+        /* Instead of `operations`, for those of `haven volume`, which run beside the usual steps. The first function
+         * returns false to refuse the request. The second is called after each step, and returns DATA_STEP_PENDING until
+         * the operation has ended. The status text gives the reason for a refusal or a failure. */
+        bool (*begin_operation)(struct data_context *d, const struct data_operation_request *call);
+        enum data_step_result (*follow_operation)(struct data_context *d,
+                                                  const struct data_operation_request *call);
         /* Implements `haven check`, which calls none of the functions above. Prints one line on standard
          * output for each setting that haven would override and for each incompatibility. Runs as the
          * server's user, without a state file or secret, and must change nothing. May be NULL. */

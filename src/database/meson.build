@@ -87,9 +87,9 @@ endif
 
 # DRBD needs no library. haven runs DRBD's tools, and the kernel calls haven-drbd as its handler.
 plugins += {'haven-data-drbd': {
-  'sources': files('drbd/connection_refusal.c', 'drbd/drbd.c', 'drbd/handler_socket.c', 'drbd/inspect.c',
+  'sources': files('drbd/compare.c', 'drbd/connection_refusal.c', 'drbd/drbd.c', 'drbd/handler_socket.c', 'drbd/inspect.c',
                    'drbd/lvm_volume.c', 'drbd/parse_state.c', 'drbd/plan.c', 'drbd/resource_file.c', 'drbd/setup.c',
-                   'drbd/snapshot.c'),
+                   'drbd/snapshot.c', 'drbd/suspect.c'),
   'dependencies': [child_blocking, data_ipc, sodium],
 }}
 helpers += {'haven-drbd': {

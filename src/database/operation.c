@@ -169,9 +169,11 @@ static bool start_operation(struct data_context *d, const struct data_operation_
                             enum data_replay_state replay)
 {
         const struct data_operations *engine = d->engine->operations;
-        const char *why = find_refusal_reason(d, call, replay);
         bool unused;
 
+        if (engine == NULL)
+                return d->engine->begin_operation(d, call);
+        const char *why = find_refusal_reason(d, call, replay);
         if (is_disruptive_op_running() && !current_op.acted && call->operation != report.operation)
                 return data_fail(d, "the operation '%s' is still running; wait until it has finished",
                                  data_operation_name(report.operation));
@@ -454,20 +456,46 @@ void data_operation_enqueue(const struct data_operation_request *call)
         pending_request = *call;
 }
 
+static void handle_pending_request(struct data_context *d, enum data_replay_state replay)
+{
+        if (pending_request.id != 0 && data_now_ms() < pending_request.expires)
+                start_or_refuse_operation(d, &pending_request, replay);
+        pending_request.id = 0;
+}
+
+static enum data_step_result step_beside_operation(
+        struct data_context *d, enum data_step_result (*usual_step)(struct data_context *d))
+{
+        char status[DATA_TEXT_SIZE];
+        enum data_step_result step = usual_step(d);
+
+        memcpy(status, d->observed.text, sizeof(status));
+        if (report.state == DATA_OP_STATE_RUNNING) {
+                enum data_step_result progress = d->engine->follow_operation(d, &current_op.call);
+                if (progress == DATA_STEP_FAILED)
+                        fail_operation(d->observed.text, "");
+                finish_operation_if(progress == DATA_STEP_DONE);
+        }
+        memcpy(d->observed.text, status, sizeof(status));
+        handle_pending_request(d, DATA_REPLAY_OTHER);
+        send_operation_report(d);
+        return step;
+}
+
 enum data_step_result data_operation_step(struct data_context *d,
                                           enum data_step_result (*usual_step)(struct data_context *d))
 {
         const struct data_operations *engine = d->engine->operations;
 
-        if (engine == NULL || !d->has_desired)
+        if (!d->has_desired)
                 return usual_step(d);
+        if (engine == NULL)
+                return step_beside_operation(d, usual_step);
         enum data_replay_state replay = engine->get_replay_state(d);
         if (d->replay_target == 0)
                 data_pause_update(d, replay);
         update_replica_ready_flag(d, replay);
-        if (pending_request.id != 0 && data_now_ms() < pending_request.expires)
-                start_or_refuse_operation(d, &pending_request, replay);
-        pending_request.id = 0;
+        handle_pending_request(d, replay);
         if (is_operation_running(DATA_OP_PAUSE))
                 step_pause_operation(d, replay);
         if (is_operation_running(DATA_OP_RESUME))

@@ -9,8 +9,8 @@
 #include <jansson.h>
 #include <string.h>
 
-static const char *const operation_names[DATA_OP_COUNT] = {"status",  "pause",   "resume", "check",
-                                                           "restart", "rebuild", "adopt",  "replay"};
+static const char *const operation_names[DATA_OP_COUNT] = {"status",  "pause", "resume", "check", "restart",
+                                                           "rebuild", "adopt", "replay", "verify"};
 static const char *const state_names[DATA_OP_STATE_COUNT] = {"idle", "running", "done", "failed"};
 
 const char *data_operation_name(enum data_operation operation)

@@ -22,6 +22,7 @@ enum data_operation {
         DATA_OP_REBUILD,
         DATA_OP_ADOPT,
         DATA_OP_REPLAY,
+        DATA_OP_VERIFY, /* Only for DRBD, whose only other operation is the rebuild. */
         DATA_OP_COUNT
 };
 

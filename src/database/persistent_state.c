@@ -74,6 +74,8 @@ static bool map_state(struct json_map map, struct data_persistent_state *state)
                 JSON_MAP_INT(map, "lineage", state->lineage);
         if (json_map_optional(map, state->suspect))
                 JSON_MAP_BOOL(map, "suspect", state->suspect);
+        if (json_map_optional(map, state->resync_peer))
+                JSON_MAP_BOOL(map, "resync_peer", state->resync_peer);
         JSON_MAP_OPTIONAL_TEXT(map, "mount", state->mount);
         JSON_MAP_TEXT(map, "note", state->note);
         return valid;
@@ -238,7 +240,16 @@ static int write_marker(const struct data_settings *s, struct epoch epoch, uint3
         json_t *json = identity_to_json(s);
 
         map_sync_set((struct json_map){.json = json}, &epoch, &serial);
-        return save_json_file(PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data), json, false);
+        return save_json_file(PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data), json, s->disk[0] != '\0');
+}
+
+void data_marker_reserve_space(const struct data_settings *s)
+{
+        const char *path = PATH_FORMAT("%s/" DATA_MARKER_FILE, s->data);
+        json_t *json = NULL;
+
+        if (load_json_file(path, &json) == 0 && json != NULL)
+                (void)save_json_file(path, json, true);
 }
 
 int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,

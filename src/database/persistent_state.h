@@ -43,6 +43,7 @@ struct data_persistent_state {
         /* The machine may have gone back in time, so the engine's own records of the data prove nothing either. An
          * engine that relies on such records copies all data again, and clears the flag. */
         bool suspect;
+        bool resync_peer; /* Data that was suspect has been chosen, so the other node must get all of it. */
         char mount[DATA_PATH_SIZE];       /* The mount point that held verified data; "" for the root. */
         char note[DATA_ENGINE_NOTE_SIZE]; /* Private state of the engine. */
 };
@@ -78,6 +79,9 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
  * the marker and the state file, after which the data counts as up to date. Returns 0 or a negative errno. */
 int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
                       const struct data_desired_state *want);
+/* Reserves the space for the next marker of a disk, so that a promotion needs no free block. A database server needs free
+ * space anyway, and its directory gets no second file. */
+void data_marker_reserve_space(const struct data_settings *s);
 /* Records in the state file that the data no longer counts as up to date (`unproven`). Returns 0 or a
  * negative errno. */
 int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m);

@@ -54,9 +54,10 @@ def split_brain_waits_for_the_operator(storm):
     replica.machine.run(WRITE_ALONE % "only-here", timeout=120)
     storm.writer.wait_more(storm.story)
     replica.machine.run("pkill -CONT -x haven-data")
-    wait_for(lambda: "drbdadm invalidate files" in replica.log(), 120, storm.story, 0.5)
+    wait_for(lambda: "haven volume rebuild files" in replica.log(), 120, storm.story, 0.5)
     storm.writer.wait_more(storm.story)
-    replica.machine.run("dd if=/dev/ubda bs=4k skip=5000 count=8 iflag=direct | grep -c ^only-here$ && drbdadm invalidate files")
+    replica.machine.run("dd if=/dev/ubda bs=4k skip=5000 count=8 iflag=direct | grep -c ^only-here$")
+    replica.haven("volume", "rebuild", "files", replica.name, "--accept-loss", timeout=300)
     storm.wait_well()
 
 

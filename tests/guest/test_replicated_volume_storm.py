@@ -22,6 +22,19 @@ def test_a_storm_loses_no_write(request):
         storm.cluster.check_end()
 
 
+@pytest.mark.parametrize("on_active", [False, True], ids=["standby", "active"])
+def test_each_fault_of_a_disk_loses_no_write(request, on_active):
+    with Lab(keep=request.config.getoption("--keep"), memory=True) as lab:
+        storm = VolumeStorm(lab, choose_seed(), say=print)
+        storm.start()
+        for kind in storm.DISK_KINDS:
+            storm.wait_well()
+            storm.owner = storm.cluster.owner("files")
+            active = storm.cluster[storm.owner]
+            storm.inject(kind, active if on_active else storm.peer(active), storm.LASTS[-1], False)
+            print(kind.__name__, storm.check(), "acknowledged writes")
+
+
 class MirrorStorm(VolumeStorm):
     """Only Redis is mirrored and examined. A mirror that skips PostgreSQL's directory would not fail over at all."""
     storage = "mirror %s { }" % PATHS[0]

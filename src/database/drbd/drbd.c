@@ -3,10 +3,12 @@
 #include "database/drbd/engine_internal.h"
 
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "database/drbd/drbd.h"
 #include "database/error_text.h"
 #include "database/keep_data.h"
+#include "database/operation_protocol.h"
 #include "database/role.h"
 
 #include <errno.h>
@@ -86,7 +88,7 @@ static int engine_init(struct data_context *d)
         d->engine_state = drbd;
         if (!drbd_setup_init(d, &drbd->setup))
                 return -1;
-        drbd->needs_adjust = drbd->setup.config_changed;
+        data_marker_reserve_space(&d->settings);
         int r = drbd_handler_listen(&drbd->handler, drbd->setup.socket);
         if (r != 0) {
                 data_set_status(d, "cannot create socket %s: %s", drbd->setup.socket, data_error_text(-r));
@@ -116,6 +118,7 @@ static const struct {
         [DRBD_ACTION_DEMOTE] = {"secondary", NULL},
         [DRBD_ACTION_RESUME_IO] = {"resume-io", NULL},
         [DRBD_ACTION_DETACH] = {"detach", "--force"},
+        [DRBD_ACTION_INVALIDATE_PEER] = {"invalidate-remote", NULL},
 };
 
 /* Creates the DRBD device and attaches its disk without connecting to the peer; a later `drbdadm adjust`
@@ -250,12 +253,37 @@ static bool handle_metadata_probe_result(struct data_context *d, struct drbd_eng
         return drbd->probed;
 }
 
+static void record_success(struct data_context *d, struct drbd_engine *drbd, const char *name)
+{
+        if (strcmp(name, "primary") == 0)
+                drbd->failed_promotions = 0;
+        else if (strcmp(name, "adjust") == 0)
+                drbd->detached = drbd->needs_adjust = false;
+        else if (strcmp(name, "attach") == 0)
+                drbd->detached = false, drbd->needs_adjust = true;
+        else if (strcmp(name, "create-md") == 0)
+                drbd->probed = d->persistent.suspect = false, drbd->probe_next = drbd->up_next = 0;
+        else if (strcmp(name, "invalidate-remote") == 0)
+                d->persistent.resync_peer = false;
+        else if (strcmp(name, "mkfs") == 0)
+                drbd->needs_mkfs = false;
+        else if (strcmp(name, "connect") == 0)
+                drbd->handler.split_brain = false;
+        if (TEXT_IS_ONE_OF(name, "create-md", "invalidate-remote"))
+                (void)data_save_persistent_state(d);
+}
+
 static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
 {
         const char *name = d->job.name;
         bool good = d->job.status == 0;
 
         drbd->state_valid = false; /* The command may have changed the state. */
+        drbd_hide_secret(d->job.output_tail, drbd->setup.secret);
+        if (strcmp(name, "verify") == 0) {
+                drbd_compare_handle_job_result(d, drbd, good ? NULL : last_output_line(&d->job));
+                return true;
+        }
         if (strcmp(name, "get-gi") == 0)
                 return handle_metadata_probe_result(d, drbd);
         /* The next `drbdadm get-gi` shows whether check-resize has found the metadata. */
@@ -283,33 +311,38 @@ static bool handle_job_result(struct data_context *d, struct drbd_engine *drbd)
                                  last_output_line(&d->job));
         }
         drbd->failure_count = 0;
-        if (strcmp(name, "primary") == 0)
-                drbd->failed_promotions = 0;
-        else if (strcmp(name, "adjust") == 0)
-                drbd->detached = drbd->needs_adjust = false;
-        else if (strcmp(name, "attach") == 0)
-                drbd->detached = false, drbd->needs_adjust = true;
-        else if (strcmp(name, "create-md") == 0)
-                drbd->probed = false, drbd->probe_next = 0;
-        else if (strcmp(name, "mkfs") == 0)
-                drbd->needs_mkfs = false;
-        else if (strcmp(name, "connect") == 0)
-                drbd->handler.split_brain = false;
+        record_success(d, drbd, name);
         return true;
 }
 
 /* Steps toward the desired state. */
 
-/* Creates DRBD metadata, but only on a blank disk. An operator must decide about a disk with data. */
-static enum data_step_result create_metadata(struct data_context *d, struct drbd_engine *drbd)
+static enum data_step_result start_create_md(struct data_context *d, struct drbd_engine *drbd)
 {
         char *argv[] = {drbd->setup.drbdadm, "-c",        drbd->setup.config,   "--",
                         "--force",           "create-md", d->settings.resource, NULL};
+
+        return data_job_start_step(d, "create-md", argv, NULL);
+}
+
+/* `drbdadm invalidate` would not do, because DRBD refuses a disk whose generations the primary has forgotten. */
+static enum data_step_result reset_metadata(struct data_context *d, struct drbd_engine *drbd)
+{
+        if (drbd->failure_count == 0)
+                data_log_event(d, "replacing this node's copy with a complete copy from %s",
+                               drbd_peer_name(d));
+        drbd->handler.split_brain = false;
+        return start_create_md(d, drbd);
+}
+
+/* Creates DRBD metadata, but only on a blank disk. An operator must decide about a disk with data. */
+static enum data_step_result create_metadata(struct data_context *d, struct drbd_engine *drbd)
+{
         int blank = drbd_disk_is_blank(d->settings.disk, true);
 
         if (blank == 1) {
                 data_set_status(d, "creating DRBD metadata on the empty disk %s", d->settings.disk);
-                return data_job_start_step(d, "create-md", argv, NULL);
+                return start_create_md(d, drbd);
         }
         drbd->probed = false; /* Probe again: an operator may create the metadata manually. */
         if (blank < 0)
@@ -430,8 +463,9 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
                 return start_metadata_probe(d, drbd);
         /* The data was marked as invalid, but DRBD has resynchronized it so quickly that this node never left
          * the synchronous set. Mark the data as valid again. */
-        if (d->persistent.unproven && !drbd->state.primary && drbd_is_peer_connected(drbd) &&
-            drbd->state.disk == DRBD_DISK_UP_TO_DATE && d->desired.set >> d->settings.self & 1)
+        if (d->persistent.unproven && !d->persistent.suspect && !drbd->state.primary &&
+            drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_UP_TO_DATE &&
+            d->desired.set >> d->settings.self & 1)
                 data_revalidate_replica(d);
         if (!drbd->state.exists)
                 data_set_status(d, "DRBD device is down");
@@ -439,6 +473,8 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
                 data_set_status(d, "%s; %s",
                                 drbd->state.primary ? "primary; no synchronous replica" : "replica",
                                 drbd->refusal.text);
+        else if (!drbd_is_peer_connected(drbd) && d->desired.slow != 0)
+                data_set_status(d, "primary; no synchronous replica: the disk of %s is too slow", peer);
         else if (!drbd_is_peer_connected(drbd) && drbd->state.primary)
                 data_set_status(d, "primary; no synchronous replica: %s is not connected", peer);
         else if (!drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_INCONSISTENT &&
@@ -459,7 +495,8 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
                 data_set_status(d, "replicating from %s", peer);
         else
                 data_set_status(d, "replica; resynchronizing from %s, %llu MB remaining", peer, missing);
-        return enforce_safe_options(d, drbd);
+        enum data_step_result step = enforce_safe_options(d, drbd);
+        return step == DATA_STEP_DONE ? drbd_compare_step(d, drbd) : step;
 }
 
 static enum data_step_result resolve_split_brain(struct data_context *d, struct drbd_engine *drbd)
@@ -485,7 +522,6 @@ static enum data_step_result keep_data_before_connecting(struct data_context *d,
 {
         drbd->snapshot.whole = data_must_be_kept(d) && !d->desired.stale &&
                                drbd->setup.peer != DATA_NO_NODE && d->desired.owner == drbd->setup.peer;
-        drbd->snapshot.never_synced = drbd->never_synced;
         if (!drbd->snapshot.whole || !drbd->state.exists || drbd->state.primary ||
             drbd->state.disk < DRBD_DISK_INCONSISTENT)
                 return DATA_STEP_DONE;
@@ -556,8 +592,11 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
         }
         if (goal == DATA_GOAL_DOWN)
                 return drbd->state.exists ? DATA_STEP_NEXT : handle_steady_state(d, drbd);
+        drbd->needs_adjust |= drbd->setup.config_changed;
+        drbd->setup.config_changed = false;
+        /* `adjust` also connects. */
         if (drbd->needs_adjust && drbd->state.exists && !desired.stay_disconnected &&
-            !(desired.in_sync_set && drbd->state.connection == DRBD_STANDALONE))
+            !((desired.in_sync_set || desired.holds_connection) && drbd->state.connection == DRBD_STANDALONE))
                 return start_drbdadm(d, "adjust", NULL);
         if ((!drbd->state.exists || drbd->never_synced) && !drbd->probed && data_now_ms() < drbd->probe_next)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
@@ -567,6 +606,8 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
                 return start_drbdadm(d, "check-resize", NULL);
         if (!drbd->probed && (!drbd->state.exists || drbd->state.disk >= DRBD_DISK_INCONSISTENT))
                 return start_metadata_probe(d, drbd);
+        if (desired.must_reset && !drbd->state.exists && (drbd->has_metadata || drbd->setup.is_volume))
+                return reset_metadata(d, drbd);
         if (!drbd->has_metadata && !drbd->state.exists)
                 return create_metadata(d, drbd);
         return DATA_STEP_NEXT;
@@ -619,6 +660,9 @@ static enum data_step_result promote(struct data_context *d)
 
         if (step != DATA_STEP_NEXT)
                 return step;
+        /* The next inspection reports the epoch, which lets the cluster remove the former primary. */
+        if (!drbd_get_engine(d)->state.primary && d->desired.begin == DATA_START_VERIFIED && !d->promoting)
+                return data_role_enter_epoch(d) ? DATA_STEP_PENDING : DATA_STEP_FAILED;
         if (!drbd_get_engine(d)->state.primary || !data_role_has_newer_epoch(d))
                 return plan_and_execute(d, DATA_GOAL_PRIMARY);
         return update_sync_set(d) == DATA_STEP_NEXT && data_role_enter_epoch(d) ? DATA_STEP_PENDING
@@ -647,6 +691,20 @@ static enum data_step_result step_to_shutdown(struct data_context *d)
         return step == DATA_STEP_NEXT ? plan_and_execute(d, DATA_GOAL_DOWN) : step;
 }
 
+static bool begin_operation(struct data_context *d, const struct data_operation_request *call)
+{
+        return call->operation == DATA_OP_VERIFY
+                       ? drbd_compare_begin(d, drbd_get_engine(d))
+                       : drbd_rebuild_begin(d, drbd_get_engine(d), call->accept_loss);
+}
+
+static enum data_step_result follow_operation(struct data_context *d,
+                                              const struct data_operation_request *call)
+{
+        return call->operation == DATA_OP_VERIFY ? drbd_compare_follow(d, drbd_get_engine(d))
+                                                 : drbd_rebuild_follow(d, drbd_get_engine(d));
+}
+
 /* plan.c also demotes the device, and DRBD resynchronizes it. */
 static const struct data_role_phases phases = {
         .start_as_primary = start_as_primary,
@@ -662,4 +720,6 @@ const struct data_engine data_engine = {
         .inspect = drbd_inspect_device,
         .phases = &phases,
         .step_to_shutdown = step_to_shutdown,
+        .begin_operation = begin_operation,
+        .follow_operation = follow_operation,
 };

@@ -43,6 +43,8 @@ struct drbd_state {
         enum drbd_disk_state disk, peer_disk;
         enum drbd_connection_state connection;
         uint64_t out_of_sync_bytes; /* Bytes that DRBD knows to be out of sync. */
+        uint64_t written_bytes;     /* Bytes written to the disk since it was attached. */
+        bool verifying;             /* DRBD is comparing the disks. */
         /* The local data has never been synchronized with a peer; see drbd_generations_parse(). */
         bool never_synced;
 };
@@ -68,7 +70,12 @@ struct drbd_desired_state {
         enum data_goal goal;
         /* Detaching the disk has timed out. Resume I/O anyway, so that the suspended writes fail. */
         bool detach_overdue;
-        /* The next five fields apply to the primary. */
+        /* A device that is not connected must not begin to connect, because either disk might have gone back in time, or
+         * because of `peer_slow` or `resync_peer`. */
+        bool holds_connection;
+        /* The next seven fields apply to the primary. */
+        bool peer_slow;    /* The peer's disk is too slow (replication rule K17). */
+        bool resync_peer;  /* The peer needs every block (replication rule K18). */
         bool peer_removed; /* The cluster has committed the peer's removal from the synchronous set. */
         /* The cluster removed the peer from the synchronous set because its node is unreachable, but DRBD
          * still considers it connected. */
@@ -87,6 +94,7 @@ struct drbd_desired_state {
         bool discard_local_writes;
         /* The peer runs the group, and the cluster still counts this node as a synchronous replica. */
         bool in_sync_set;
+        bool must_reset; /* The disk is to get new metadata, so that DRBD copies every block (replication rule K18). */
 };
 
 enum drbd_action {
@@ -103,7 +111,8 @@ enum drbd_action {
         DRBD_ACTION_FORCE_PROMOTE, /* Force the promotion, which declares the local data up to date. */
         DRBD_ACTION_DEMOTE,
         DRBD_ACTION_RESUME_IO,
-        DRBD_ACTION_DETACH, /* Detach the disk, so that suspended writes fail when I/O is resumed. */
+        DRBD_ACTION_DETACH,          /* Detach the disk, so that suspended writes fail when I/O is resumed. */
+        DRBD_ACTION_INVALIDATE_PEER, /* Mark every block as changed. */
         DRBD_ACTION_COUNT
 };
 
@@ -136,6 +145,7 @@ struct drbd_resource_file {
         const char *socket;  /* Socket that haven-drbd connects to; must not contain shell metacharacters. */
         uint8_t peer;        /* Node index of the peer; DATA_NO_NODE if there is none. */
         bool is_volume;      /* See struct drbd_setup. */
+        bool compares;       /* Likewise. */
         const char *secret;  /* Shared secret with which the nodes authenticate each other. */
 };
 #define DRBD_RESOURCE_FILE_MAX 4096
@@ -149,6 +159,11 @@ size_t drbd_resource_file_format(const struct data_settings *s, const struct drb
 bool drbd_resource_file_parse(const char *text, char device[static DATA_PATH_SIZE],
                               char disk[static DATA_PATH_SIZE]);
 
+/* Overwrites each part of `secret` in `text`. DRBD's programs quote their command lines when they fail. */
+void drbd_hide_secret(char *text, const char *secret);
+
+#define DRBD_HOST_SIZE   65
+#define DRBD_SECRET_SIZE 41
 /* The local DRBD installation and the configuration files of the device (setup.c). */
 struct drbd_setup {
         char device[DATA_PATH_SIZE]; /* For example "/dev/drbd0". */
@@ -162,11 +177,18 @@ struct drbd_setup {
         /* haven-volume has provided the disk. The metadata then has a device of its own, and a blank disk is known to
          * have nothing that is worth a synchronization. */
         bool is_volume;
+        /* The resource file names an algorithm for comparisons. DRBD refuses a peer that differs in this. */
+        bool compares;
+        char host[DRBD_HOST_SIZE];     /* The host name in the resource file. */
+        char secret[DRBD_SECRET_SIZE]; /* Likewise, the shared secret. */
 };
 /* Finds DRBD's programs and writes its configuration files. Returns false with the error in the status
  * text. On entry, d->settings.data is the path of the DRBD device. The function replaces it with the
  * directory in which haven keeps the marker file that identifies the data. */
 bool drbd_setup_init(struct data_context *d, struct drbd_setup *ret_setup);
+/* Rewrites the files if the host name or the peer's release has changed, or if they were deleted. drbdadm reads them, and
+ * the host name, for each command. Raises a warning if that fails. */
+void drbd_setup_update(struct data_context *d, struct drbd_setup *setup);
 /* Size of the output buffer of drbd_run_program(). */
 #define DRBD_OUTPUT_SIZE 4096
 #define DRBD_PROC_PATH   "/proc/drbd"
@@ -229,7 +251,6 @@ struct drbd_snapshot {
         /* The data is kept because of an operator's choice (keep_data.h). It is unknown how much of the disk
          * will be overwritten, so the snapshot needs room for all of it. */
         bool whole;
-        bool never_synced; /* The disk has data from before DRBD, which `drbdadm invalidate` does not affect. */
         bool failure_logged; /* The failure to create the snapshot has been logged. */
 };
 /* Takes one step toward creating the LVM snapshot that preserves this node's data after a split brain.

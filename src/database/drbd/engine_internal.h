@@ -1,7 +1,18 @@
-/* The state of the DRBD engine, shared by drbd.c and inspect.c. */
+/* The state of the DRBD engine, shared by its files. */
 #pragma once
 
 #include "database/drbd/drbd.h"
+
+/* The comparison of the copies (compare.c). Times are those of data_now_ms(). */
+struct drbd_comparison {
+        uint64_t due;                       /* When the next pass begins. */
+        uint64_t size, remaining, position; /* In bytes; `remaining` is 0 between two passes. */
+        uint64_t slice_began, slice_ended;
+        uint64_t written_bytes; /* As DRBD showed it when the last slice began. */
+        unsigned failure_count; /* Consecutive slices that could not be started. */
+        bool is_slice_running;
+        bool is_requested; /* `haven volume verify` waits for the end of the pass. */
+};
 
 struct drbd_engine {
         struct drbd_setup setup;
@@ -46,6 +57,7 @@ struct drbd_engine {
         bool resize_checked;               /* check-resize has run since the last get-gi. */
         struct drbd_snapshot snapshot;
         struct drbd_refusal refusal;
+        struct drbd_comparison comparison;
 };
 
 /* Returns the engine's state. The engine must have been initialized. */
@@ -57,6 +69,8 @@ static inline struct drbd_engine *drbd_get_engine(struct data_context *d)
 const char *drbd_peer_name(const struct data_context *d);
 /* Returns true if DRBD is connected to the peer and the peer has an attached disk. */
 bool drbd_is_peer_connected(const struct drbd_engine *drbd);
+/* Returns true if DRBD is connected, and takes both disks for up to date. */
+bool drbd_are_disks_synchronized(const struct drbd_engine *drbd);
 /* Returns true if the disk holds complete data that a resynchronization could overwrite. */
 bool drbd_has_data_to_lose(const struct drbd_engine *drbd);
 /* Translates `goal` and the cluster's instructions into the input of plan.c. */
@@ -64,3 +78,25 @@ struct drbd_desired_state drbd_build_desired_state(const struct data_context *d,
 /* Implements data_engine.inspect(). Also replies to pending fence-peer requests. Keeps the previous
  * observation if the device's state cannot be read. */
 void drbd_inspect_device(struct data_context *d);
+
+/* --- compare.c --- */
+
+/* Forgets the pass if the replica is not synchronous, and reports the differences that DRBD has found. */
+void drbd_compare_inspect(struct data_context *d, struct drbd_engine *drbd);
+/* Takes one step of a pass, if one is due. */
+enum data_step_result drbd_compare_step(struct data_context *d, struct drbd_engine *drbd);
+/* Processes the result of the job "verify". `error` is NULL if the job has succeeded. */
+void drbd_compare_handle_job_result(struct data_context *d, struct drbd_engine *drbd, const char *error);
+/* `haven volume verify`; see `begin_operation` and `follow_operation` in engine.h. */
+bool drbd_compare_begin(struct data_context *d, struct drbd_engine *drbd);
+enum data_step_result drbd_compare_follow(struct data_context *d, struct drbd_engine *drbd);
+
+/* --- suspect.c --- */
+
+/* Updates `suspect` and `resync_peer` in the state file, and ends the epoch of a primary whose disk is suspect. */
+void drbd_suspect_inspect(struct data_context *d, struct drbd_engine *drbd);
+/* Returns true if the disk is suspect and may be overwritten now. */
+bool drbd_must_reset_disk(const struct data_context *d);
+/* `haven volume rebuild`. */
+bool drbd_rebuild_begin(struct data_context *d, struct drbd_engine *drbd, bool accept_loss);
+enum data_step_result drbd_rebuild_follow(struct data_context *d, struct drbd_engine *drbd);

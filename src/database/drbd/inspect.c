@@ -59,11 +59,13 @@ static bool drbd_query_state(const struct drbd_setup *at, const char *resource, 
 #define STALE_STATE_GRACE_MS 5000
 
 /* Returns true if DRBD could take this node's invalid data for the newer data, and overwrite the peer's. Once
- * the peer has been promoted alone, DRBD reports a split brain instead, which the peer wins. */
+ * the peer has been promoted alone, DRBD reports a split brain instead, which the peer wins. A suspect disk
+ * needs new metadata first. */
 static bool might_overwrite_peer(const struct data_context *d, const struct drbd_engine *drbd)
 {
-        return d->persistent.unproven && drbd->wrote_alone && drbd->state.connection != DRBD_CONNECTED &&
-               !d->desired.superseded;
+        return drbd->state.connection != DRBD_CONNECTED &&
+               (d->persistent.suspect ||
+                (d->persistent.unproven && drbd->wrote_alone && !d->desired.superseded));
 }
 
 static void refresh_device_state(struct data_context *d, struct drbd_engine *drbd)
@@ -90,6 +92,12 @@ bool drbd_is_peer_connected(const struct drbd_engine *drbd)
 {
         return drbd->state.connection == DRBD_CONNECTED && drbd->state.peer_disk >= DRBD_DISK_INCONSISTENT &&
                drbd->state.peer_disk != DRBD_DISK_UNKNOWN;
+}
+
+bool drbd_are_disks_synchronized(const struct drbd_engine *drbd)
+{
+        return drbd->state.connection == DRBD_CONNECTED && drbd->state.disk == DRBD_DISK_UP_TO_DATE &&
+               drbd->state.peer_disk == DRBD_DISK_UP_TO_DATE;
 }
 
 static bool has_valid_primary_epoch(const struct data_context *d)
@@ -128,6 +136,11 @@ struct drbd_desired_state drbd_build_desired_state(const struct data_context *d,
 
         return (struct drbd_desired_state){
                 .goal = goal,
+                .holds_connection = d->desired.unconfirmed || d->desired.slow != 0 || d->persistent.suspect ||
+                                    d->persistent.resync_peer,
+                .peer_slow = d->desired.slow != 0,
+                .resync_peer = d->persistent.resync_peer,
+                .must_reset = goal == DATA_GOAL_REPLICA && drbd_must_reset_disk(d),
                 .detach_overdue = drbd->detach_deadline != 0 && data_now_ms() > drbd->detach_deadline,
                 .peer_removed =
                         goal == DATA_GOAL_PRIMARY && !(d->desired.wait & ~(UINT64_C(1) << d->settings.self)),
@@ -203,8 +216,9 @@ static enum data_replica_state classify_local_data(const struct data_context *d,
                                                       : DATA_REPLICA_EMPTY;
         case DRBD_DISK_OUTDATED: return DATA_REPLICA_STALE;
         default:
-                return drbd->data_outdated && !drbd->state.primary ? DATA_REPLICA_STALE
-                                                                   : DATA_REPLICA_UNVERIFIED;
+                return d->persistent.suspect || (drbd->data_outdated && !drbd->state.primary)
+                               ? DATA_REPLICA_STALE
+                               : DATA_REPLICA_UNVERIFIED;
         }
 }
 
@@ -263,6 +277,15 @@ static bool is_being_promoted(const struct data_context *d)
                strcmp(d->job.name, "primary") == 0;
 }
 
+/* Returns true if the node has entered an epoch in which it will not be promoted after all. */
+static bool is_promotion_abandoned(const struct data_context *d, const struct drbd_engine *drbd)
+{
+        if (drbd->state.primary || (data_job_is_running(d) && strcmp(d->job.name, "primary") == 0))
+                return false;
+        return d->desired.goal != DATA_GOAL_PRIMARY || !epoch_equal(d->desired.epoch, d->persistent.led) ||
+               (d->desired.begin == DATA_START_VERIFIED && d->observed.data == DATA_REPLICA_STALE);
+}
+
 static void report_device_state(struct data_context *d, const struct drbd_engine *drbd)
 {
         bool starting = drbd->needs_mkfs || is_being_promoted(d);
@@ -272,6 +295,7 @@ static void report_device_state(struct data_context *d, const struct drbd_engine
                            : starting             ? DATA_ROLE_STARTING
                                                   : DATA_ROLE_PRIMARY;
         d->observed.data = classify_local_data(d, drbd);
+        d->promoting &= !is_promotion_abandoned(d, drbd);
         if (d->observed.data == DATA_REPLICA_EMPTY)
                 data_note_marking_withheld(d);
         if (d->observed.data == DATA_REPLICA_STALE && drbd->state.disk == DRBD_DISK_DETACHED)
@@ -290,19 +314,23 @@ void drbd_inspect_device(struct data_context *d)
         drbd_handler_accept_requests(&drbd->handler);
         refresh_device_state(d, drbd);
         if (drbd->state_valid) {
+                drbd_suspect_inspect(d, drbd);
                 reply_to_fence_requests(d, drbd);
                 report_device_state(d, drbd);
+                drbd_compare_inspect(d, drbd);
                 drbd->last_observed = d->observed;
         } else { /* A failed query, as on a busy machine, must not change the reported state. */
                 memcpy(drbd->last_observed.text, d->observed.text, sizeof(d->observed.text));
                 d->observed = drbd->last_observed;
         }
+        drbd_setup_update(d, &drbd->setup);
         drbd_refusal_update(d, &drbd->refusal, drbd->setup.minor, drbd_peer_name(d),
                             drbd_is_peer_connected(drbd));
         /* If the data is usable, report the new epoch to the cluster even before the promotion. DRBD may
-         * refuse the promotion until the cluster has removed the peer from the synchronous set. */
+         * refuse the promotion until the cluster has removed the peer from the synchronous set. The peer cannot take the
+         * group back after that, so this node must have entered the epoch (replication rule K3). */
         if (d->observed.role != DATA_ROLE_PRIMARY && d->observed.data == DATA_REPLICA_UNVERIFIED &&
             has_valid_primary_epoch(d) &&
-            (!d->persistent.unproven || d->desired.begin != DATA_START_VERIFIED))
+            (d->desired.begin != DATA_START_VERIFIED || (d->promoting && !d->persistent.unproven)))
                 d->observed.epoch = d->desired.epoch;
 }

@@ -67,6 +67,7 @@ static void parse_event_line(const char *line, struct drbd_state *s)
                 s->disk = parse_disk_state(get_field_value(line, "disk", text));
                 s->detaching = is_detaching(get_field_value(line, "disk", text));
                 s->io_pending = strtoul(get_field_value(line, "lower-pending", text), NULL, 10) != 0;
+                s->written_bytes = strtoull(get_field_value(line, "written", text), NULL, 10) * 1024;
         } else if (strncmp(line, "exists connection ", 18) == 0) {
                 get_field_value(line, "connection", text);
                 s->connection = strcmp(text, "Connected") == 0    ? DRBD_CONNECTED
@@ -75,6 +76,7 @@ static void parse_event_line(const char *line, struct drbd_state *s)
                 s->peer_primary = field_equals(line, "role", "Primary");
         } else if (strncmp(line, "exists peer-device ", 19) == 0) {
                 s->peer_disk = parse_disk_state(get_field_value(line, "peer-disk", text));
+                s->verifying = text_starts_with(get_field_value(line, "replication", text), "Verify");
                 s->out_of_sync_bytes = strtoull(get_field_value(line, "out-of-sync", text), NULL, 10) * 1024;
         }
 }
@@ -123,10 +125,13 @@ void drbd_state_parse_proc(const char *text, unsigned minor, struct drbd_state *
                                                  .asynchronous = strstr(line, " A ") || strstr(line, " B "),
                                                  .disk = parse_disk_state(disk),
                                                  .detaching = is_detaching(disk),
+                                                 .verifying = text_starts_with(link, "Verify"),
                                                  .peer_disk = parse_disk_state(peer_disk),
                                                  .connection = parse_connection_state(link)};
                 at += strlen(line);
-                const char *missing = strstr(at, " oos:"), *pending = strstr(at, " lo:");
+                const char *missing = strstr(at, " oos:"), *pending = strstr(at, " lo:"),
+                           *written = strstr(at, " dw:");
+                ret_state->written_bytes = written ? strtoull(written + strlen(" dw:"), NULL, 10) * 1024 : 0;
                 ret_state->out_of_sync_bytes =
                         missing ? strtoull(missing + strlen(" oos:"), NULL, 10) * 1024 : 0;
                 ret_state->io_pending = pending && strtoul(pending + strlen(" lo:"), NULL, 10) != 0;

@@ -43,7 +43,7 @@ static struct drbd_plan plan_promotion(const struct drbd_state *s, const struct 
                                ? plan_action(DRBD_ACTION_DISCONNECT)
                                : plan_wait("waiting for the other node to give up the primary role");
         if (s->connection != DRBD_CONNECTED && !desired->peer_removed)
-                return s->connection == DRBD_STANDALONE
+                return s->connection == DRBD_STANDALONE && !desired->holds_connection
                                ? plan_action(DRBD_ACTION_CONNECT)
                                : plan_wait(
                                          "waiting to become primary until the other node connects or the cluster stops counting that node as a synchronous replica");
@@ -86,7 +86,13 @@ static struct drbd_plan plan_for_primary(const struct drbd_state *s, const struc
         }
         if (s->connection == DRBD_CONNECTED && desired->peer_removed && desired->peer_unreachable)
                 return plan_action(DRBD_ACTION_DISCONNECT);
-        return plan_action(s->connection == DRBD_STANDALONE ? DRBD_ACTION_CONNECT : DRBD_ACTION_NONE);
+        if (s->connection != DRBD_STANDALONE)
+                return plan_action(desired->peer_removed && (desired->peer_slow || desired->resync_peer)
+                                           ? DRBD_ACTION_DISCONNECT
+                                           : DRBD_ACTION_NONE);
+        if (desired->resync_peer)
+                return plan_action(DRBD_ACTION_INVALIDATE_PEER);
+        return plan_action(desired->holds_connection ? DRBD_ACTION_NONE : DRBD_ACTION_CONNECT);
 }
 
 /* Demotes the device. Nothing is mounted when this is called, so no application depends on the writes that
@@ -112,7 +118,7 @@ static struct drbd_plan plan_for_replica(const struct drbd_state *s, const struc
                 return plan_demotion(s, desired);
         /* Take the device down. Bringing it up again attaches the disk, which is the only way to undo
          * DRBD_ACTION_DETACH. */
-        if (s->disk == DRBD_DISK_DETACHED)
+        if (s->disk == DRBD_DISK_DETACHED || desired->must_reset)
                 return plan_action(DRBD_ACTION_DOWN);
         if (desired->stay_disconnected && s->connection != DRBD_STANDALONE)
                 return plan_action(DRBD_ACTION_DISCONNECT);
@@ -121,7 +127,7 @@ static struct drbd_plan plan_for_replica(const struct drbd_state *s, const struc
         if (must_delay_reconnect(s, desired))
                 return plan_wait(
                         "this replica might lack recent writes; it reconnects to the primary as soon as the cluster stops counting it as synchronous");
-        if (s->connection == DRBD_STANDALONE)
+        if (s->connection == DRBD_STANDALONE && !desired->holds_connection)
                 return plan_action(desired->discard_local_writes ? DRBD_ACTION_DISCARD_MY_DATA
                                                                  : DRBD_ACTION_CONNECT);
         return plan_action(DRBD_ACTION_NONE);
@@ -131,7 +137,8 @@ struct drbd_plan drbd_plan_next_action(const struct drbd_state *s, const struct 
 {
         if (!s->exists)
                 return plan_action(desired->goal == DATA_GOAL_DOWN ? DRBD_ACTION_NONE
-                                   : desired->in_sync_set || desired->stay_disconnected
+                                   : desired->in_sync_set || desired->stay_disconnected ||
+                                                   desired->holds_connection
                                            ? DRBD_ACTION_UP_STANDALONE
                                            : DRBD_ACTION_UP);
         switch (desired->goal) {

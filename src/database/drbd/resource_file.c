@@ -57,6 +57,8 @@ static void append_options(struct output_buffer *f, const struct drbd_resource_f
         /* A small machine that is writing heavily misses the default of 0.5 s. */
         if (d->is_volume)
                 append_format(f, "        ping-timeout 20;\n");
+        if (d->compares)
+                append_format(f, "        verify-alg crc32c;\n");
         append_format(f, "        shared-secret \"%s\";\n", d->secret);
         append_format(f, "        after-sb-0pri disconnect;\n"
                          "        after-sb-1pri disconnect;\n"
@@ -127,4 +129,19 @@ bool drbd_resource_file_parse(const char *text, char device[static DATA_PATH_SIZ
 
         return text_starts_with(text, DRBD_RESOURCE_FILE_HEADER) && at &&
                sscanf(at, " device %511[^;]; disk \"%511[^\"]\"", device, disk) == 2 && device[0] == '/';
+}
+
+/* The text can be cut off within the secret. A shorter part than this reveals too little to matter. */
+#define SECRET_PART_MIN 8
+
+void drbd_hide_secret(char *text, const char *secret)
+{
+        for (char *at = text; *at != '\0'; at++) {
+                size_t n = 0;
+
+                while (at[n] != '\0' && memmem(secret, strlen(secret), at, n + 1) != NULL)
+                        n++;
+                if (n >= SECRET_PART_MIN)
+                        memset(at, '*', n);
+        }
 }

@@ -1,5 +1,4 @@
-/* Finds the DRBD module and programs on this node, and writes the configuration files of the device. Runs
- * once when haven-data starts. */
+/* Finds the DRBD module and programs on this node, and writes the configuration files of the device. */
 #include "database/drbd/drbd.h"
 
 #include "base/child/run.h"
@@ -104,55 +103,69 @@ static bool write_drbd_conf(struct data_context *d, struct drbd_setup *setup)
         size_t n = text_format(text, sizeof(text),
                                "global { usage-count no; }\ninclude \"" RESOURCE_FILE_DIR "/%s.res\";\n",
                                d->settings.resource);
-        int r = file_replace(setup->config, text, n, 0600);
+        int r = file_has_content(setup->config, text, n) ? 0 : file_replace(setup->config, text, n, 0600);
         return r == 0 || data_fail(d, "cannot write %s: %s", setup->config, data_error_text(-r));
 }
 
 /* Length in bytes of DRBD's shared secret. DRBD gets a value derived from haven's replication secret, never
  * that secret itself, because DRBD's programs pass the value on the command line, where all local users can
  * see it. */
-#define SECRET_SIZE 20
-static void derive_secret(const struct data_settings *s, char text[static 2 * SECRET_SIZE + 1])
+#define SECRET_SIZE (DRBD_SECRET_SIZE / 2)
+static void derive_secret(const struct data_settings *s, char text[static DRBD_SECRET_SIZE])
 {
         uint8_t secret[SECRET_SIZE];
 
         crypto_generichash(secret, sizeof(secret), (const uint8_t *)s->resource, strlen(s->resource),
                            (const uint8_t *)s->secret, strnlen(s->secret, crypto_generichash_KEYBYTES_MAX));
-        sodium_bin2hex(text, 2 * SECRET_SIZE + 1, secret, sizeof(secret));
+        sodium_bin2hex(text, DRBD_SECRET_SIZE, secret, sizeof(secret));
 }
 
-static bool write_config_files(struct data_context *d, struct drbd_setup *setup)
+static bool write_config_files(struct data_context *d, struct drbd_setup *setup, bool compares)
 {
-        char secret[2 * SECRET_SIZE + 1];
         struct utsname host;
         const char *program = PATH_FORMAT("%s/haven-drbd", data_program_directory());
 
         if (uname(&host) == -1)
                 return data_fail(d, "cannot generate the DRBD configuration: cannot read the host name");
-        derive_secret(&d->settings, secret);
-        const struct drbd_resource_file file = {.version = detect_module_version(),
+        const struct drbd_resource_file file = {.version = setup->version,
                                                 .host = host.nodename,
                                                 .device = setup->device,
                                                 .program = program,
                                                 .socket = setup->socket,
                                                 .peer = setup->peer,
                                                 .is_volume = setup->is_volume,
-                                                .secret = secret};
-        setup->version = file.version;
-        if (file.version < 8)
-                return data_fail(d,
-                                 "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
-        return write_resource_file(d, setup, &file) && write_drbd_conf(d, setup);
+                                                .compares = compares,
+                                                .secret = setup->secret};
+        if (!write_resource_file(d, setup, &file))
+                return false;
+        setup->compares = compares;
+        text_copy(setup->host, sizeof(setup->host), host.nodename);
+        return write_drbd_conf(d, setup);
+}
+
+void drbd_setup_update(struct data_context *d, struct drbd_setup *setup)
+{
+        /* The peer's release is known before DRBD may connect. */
+        bool compares =
+                !d->has_desired || d->desired.unconfirmed ? setup->compares : !d->desired.has_older_peer;
+        char status[DATA_TEXT_SIZE];
+        struct utsname host;
+
+        if (compares == setup->compares && uname(&host) == 0 && strcmp(host.nodename, setup->host) == 0 &&
+            access(setup->config, F_OK) == 0)
+                return;
+        memcpy(status, d->observed.text, sizeof(status));
+        if (!write_config_files(d, setup, compares))
+                data_set_warning(d, DATA_WARN_CANNOT_BE_PRIMARY, d->observed.text);
+        memcpy(d->observed.text, status, sizeof(status));
 }
 
 /* Keeps the device and disk of the existing resource file while that device is up, even if haven.conf
  * specifies others. Otherwise drbdadm would detach the old disk while it is in use. */
-static void retain_active_device(struct data_context *d, struct drbd_setup *setup)
+static void retain_active_device(struct data_context *d, struct drbd_setup *setup, const char *text)
 {
-        char text[DRBD_RESOURCE_FILE_MAX + 1], device[DATA_PATH_SIZE], disk[DATA_PATH_SIZE];
+        char device[DATA_PATH_SIZE], disk[DATA_PATH_SIZE];
 
-        (void)file_read_text(PATH_FORMAT(RESOURCE_FILE_DIR "/%s.res", d->settings.resource), text,
-                             sizeof(text));
         if (!drbd_resource_file_parse(text, device, disk) ||
             (strcmp(device, setup->device) == 0 && strcmp(disk, d->settings.disk) == 0))
                 return;
@@ -169,8 +182,12 @@ static void retain_active_device(struct data_context *d, struct drbd_setup *setu
 
 bool drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
 {
+        char text[DRBD_RESOURCE_FILE_MAX + 1];
+
+        (void)file_read_text(PATH_FORMAT(RESOURCE_FILE_DIR "/%s.res", d->settings.resource), text,
+                             sizeof(text));
         text_copy(setup->device, sizeof(setup->device), d->settings.data);
-        retain_active_device(d, setup);
+        retain_active_device(d, setup, text);
         setup->minor = (unsigned)strtoul(setup->device + strcspn(setup->device, "0123456789"), NULL, 10);
         /* haven normally identifies the data by a marker file in the data directory. A raw disk has no such
          * directory, so use the directory of the state file instead. DRBD's generation identifiers identify
@@ -183,5 +200,10 @@ bool drbd_setup_init(struct data_context *d, struct drbd_setup *setup)
         if (!find_program(&d->settings, "drbdadm", setup->drbdadm) ||
             !find_program(&d->settings, "drbdsetup", setup->drbdsetup))
                 return data_fail(d, "drbdadm or drbdsetup not found: install drbd-utils");
-        return write_config_files(d, setup);
+        setup->version = detect_module_version();
+        if (setup->version < 8)
+                return data_fail(d,
+                                 "the DRBD kernel module is not available; run 'modprobe drbd' to see why");
+        derive_secret(&d->settings, setup->secret);
+        return write_config_files(d, setup, strstr(text, " verify-alg ") != NULL);
 }

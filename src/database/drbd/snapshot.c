@@ -202,19 +202,14 @@ static enum data_step_result start_lvcreate(struct data_context *d, char *lvm, s
 
 static enum data_step_result report_snapshot_needs_lvm(struct data_context *d, struct drbd_snapshot *snapshot)
 {
-        char why[DATA_TEXT_SIZE];
-
-        if (snapshot->never_synced)
-                text_format(
-                        why, sizeof(why),
-                        "%s is not an LVM volume. Back up any data that you need from this node, then set 'keep = no' in haven.conf to overwrite the disk with the primary's data",
-                        d->settings.disk);
-        else
-                text_format(
-                        why, sizeof(why),
-                        "%s is not an LVM volume. Back up any data that you need from this node, then run 'drbdadm invalidate %s' here to overwrite the disk with the primary's data",
-                        d->settings.disk, d->settings.resource);
-        report_snapshot_failure(d, snapshot, why);
+        data_set_status(
+                d,
+                "%sthis copy might have writes that the primary lacks. Save them as haven-volume(8) describes, then run 'haven volume rebuild %s %s --accept-loss'",
+                snapshot->whole ? "" : "split brain: ", d->settings.group,
+                d->settings.node[d->settings.self].name);
+        if (!snapshot->failure_logged)
+                data_log_event(d, "%s", d->observed.text);
+        snapshot->failure_logged = true;
         return DATA_STEP_FAILED;
 }
 

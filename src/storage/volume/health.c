@@ -71,14 +71,20 @@ void health_require_room(const char *path, int from, int to)
 
         volume_require(fstatvfs(to, &disk) == 0, "measure the free space for %s", path);
         uint64_t room = done.bytes + (uint64_t)disk.f_bavail * disk.f_frsize;
+        uint64_t capacity = (uint64_t)disk.f_blocks * disk.f_frsize, inodes = done.entries + disk.f_favail;
+        if (all.bytes + COPY_RESERVE > room || all.entries > inodes)
+                volume_print_fact(
+                        "needed", "%" PRIu64,
+                        capacity + MAX(all.bytes - MIN(all.bytes, room),
+                                       (all.entries - MIN(all.entries, inodes)) * 2 * BYTES_PER_ENTRY));
         if (all.bytes + COPY_RESERVE > room)
                 agent_fail(AGENT_FAILED,
                            "a copy of %s needs %" PRIu64 " MiB, but only %" PRIu64 " MiB are free", path,
                            (all.bytes + COPY_RESERVE) / MIB + 1, room / MIB);
-        if (disk.f_files > 0 && all.entries > done.entries + disk.f_favail)
+        if (disk.f_files > 0 && all.entries > inodes)
                 agent_fail(AGENT_FAILED,
                            "a copy of %s needs %" PRIu64 " inodes, but only %" PRIu64 " are free", path,
-                           all.entries, done.entries + disk.f_favail);
+                           all.entries, inodes);
 }
 
 /* The directories and empty files that the upgrade of a package creates are no loss. */
@@ -105,8 +111,18 @@ static void check_space(const char *path, const char *subject, const char *code,
                 agent_report_problem(code, "", "%s has used more than %u%% of its inodes", subject, limit);
 }
 
+/* A file system that compresses, such as ZFS, allocates nothing for the zeros with which the backing file was filled. */
 void health_check_host(const struct volume *v)
 {
+        if (store_is_file(v)) {
+                const struct store_room room = store_measure_room(v);
+                if (store_read_size(v) > room.own + room.free)
+                        agent_report_problem(
+                                "volume-host-disk-full", "",
+                                "the disk of %s has not reserved the volume's space, and lacks %" PRIu64
+                                " MiB of it",
+                                v->state_dir, (store_read_size(v) - room.own - room.free) / MIB + 1);
+        }
         check_space(v->state_dir, PATH_FORMAT("the disk of %s", v->state_dir), "volume-host-disk-full",
                     HOST_FULL_PERCENT);
 }
@@ -121,6 +137,12 @@ void health_check_filesystem(const struct volume *v)
                                      "unsynced writes need more than 5 s to reach the disks");
 }
 
+/* Returns one bit for each condition that cannot wait for the next periodic check. */
+static unsigned find_urgent_conditions(const struct volume *v)
+{
+        return (damage_is_suspected(v) ? 1U : 0U) | (growth_is_needed(v) ? 2U : 0U);
+}
+
 /* The kernel alone would wait for 30 s. The file `flushed` has the time before which all writes are on disk. */
 void health_flush_continuously(const struct volume *v)
 {
@@ -128,11 +150,15 @@ void health_flush_continuously(const struct volume *v)
         int64_t began = clock_now_ms(CLOCK_MONOTONIC), pause = FLUSH_INTERVAL_MS;
 
         volume_require(root != -1, "open %s", v->root);
-        for (;;) {
+        for (unsigned known = find_urgent_conditions(v);;) {
                 (void)file_write_text(PATH_FORMAT("%s/flushed", v->run_dir), PATH_FORMAT("%" PRId64, began),
                                       0600);
                 if (poll(&(struct pollfd){.fd = STDOUT_FILENO}, 1, (int)MAX(pause, 0)) > 0)
                         return;
+                unsigned urgent = find_urgent_conditions(v);
+                if (urgent & ~known)
+                        return;
+                known = urgent;
                 began = clock_now_ms(CLOCK_MONOTONIC);
                 volume_require(syncfs(root) == 0, "write to the volume");
                 pause = began + FLUSH_INTERVAL_MS - clock_now_ms(CLOCK_MONOTONIC);

@@ -37,9 +37,10 @@ static void die_with_parent(void)
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
 }
 
-const char *volume_run(const char *const *argv)
+static char output[65536];
+
+bool volume_try(const char *const *argv)
 {
-        static char output[65536];
         struct child_run run = {
                 .argv = (char *const *)argv,
                 .search_path = true,
@@ -53,7 +54,12 @@ const char *volume_run(const char *const *argv)
 
         errno = error ? -error : run.exec_error;
         volume_require(errno == 0, "run %s", argv[0]);
-        if (run.status != 0)
+        return run.status == 0;
+}
+
+const char *volume_run(const char *const *argv)
+{
+        if (!volume_try(argv))
                 agent_fail(AGENT_FAILED, "%s failed: %s", argv[0], output);
         return output;
 }
@@ -79,25 +85,51 @@ bool volume_has_entry(int directory, const char *name)
         return exists;
 }
 
+static uint64_t read_size_parameter(const char *name)
+{
+        return strtoull(agent_get_parameter(name), NULL, 10);
+}
+
+/* Returns false if the store is lost. */
+static bool check_store(const struct volume *v)
+{
+        if (store_is_lost(v))
+                return false;
+        if (store_is_file(v))
+                damage_check_files(v);
+        return true;
+}
+
+/* The driver repeats the check as soon as the store has grown. */
 static void check_as_primary(const struct volume *v)
 {
+        bool has_store = check_store(v);
+
         catalog_verify_mounts(v);
         health_check_host(v);
         health_check_filesystem(v);
         owners_print(v);
         catalog_empty_trash(v);
+        uint64_t size = store_extend_filesystem(v, read_size_parameter("VOLUME_PEER_SIZE"));
+        if (!has_store)
+                return;
+        growth_print_wanted_size(v, size);
         store_grow(v);
-        store_extend_filesystem(v, strtoull(agent_get_parameter("VOLUME_PEER_SIZE"), NULL, 10));
 }
 
 static void check_as_standby(const struct volume *v)
 {
+        bool has_store = check_store(v);
+
+        if (getenv("VOLUME_IS_SYNCHRONOUS"))
+                damage_check_superblock(v);
         owners_compare(agent_get_parameter("VOLUME_PEER_OWNERS"));
         if (getenv("VOLUME_PEER_PATHS"))
                 catalog_follow(v, agent_get_parameter("VOLUME_PEER_PATHS"));
         volume_print_fact("mountable", "1");
         health_check_host(v);
-        store_grow(v);
+        if (has_store)
+                store_grow(v);
 }
 
 /* haven-core runs one such action at a time, so a process that has the lock was abandoned. It might have hours of
@@ -138,6 +170,7 @@ static const struct {
 } actions[] = {
         {"attach", "store", store_attach},
         {"detach", "store", store_detach},
+        {"discard", "store", store_discard},
         {"create", "store", store_create},
         {"measure", "store", health_measure_paths},
         {"format", "paths", store_format},
@@ -158,7 +191,10 @@ int main(int argc, char **argv)
                            .run_dir = agent_get_parameter("VOLUME_RUN_DIR"),
                            .device = agent_get_parameter("VOLUME_DEVICE"),
                            .volume_group = agent_get_parameter("VOLUME_GROUP"),
-                           .size = strtoull(agent_get_parameter("VOLUME_SIZE"), NULL, 10) / MIB * MIB};
+                           .size = read_size_parameter("VOLUME_SIZE") / MIB * MIB,
+                           .wanted_size = read_size_parameter("VOLUME_WANTED_SIZE"),
+                           .needed_size = read_size_parameter("VOLUME_NEEDED_SIZE"),
+                           .size_is_automatic = getenv("VOLUME_SIZE_IS_AUTOMATIC") != NULL};
         bool is_complete = argc >= 2 && v.name[0] && v.node[0] && v.state_dir[0] && v.run_dir[0];
 
         v.root = PATH_FORMAT("%s/root", v.run_dir);

@@ -20,18 +20,21 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define HOST_RESERVE         (64 * MIB) /* A backing file leaves this much of its file system free. */
-#define FIRST_MINOR          500        /* Administrators number their DRBD devices from 0. */
+#define FIRST_MINOR          500 /* Administrators number their DRBD devices from 0. */
 #define EXT4_BLOCK_SIZE      4096
 #define SUPERBLOCK_OFFSET    1024
 #define BLOCK_COUNT_LOW      (SUPERBLOCK_OFFSET + 0x4)
 #define BLOCK_COUNT_HIGH     (SUPERBLOCK_OFFSET + 0x150)
 #define SMALLEST_EXTENSION   (16 * MIB) /* ext4 does not use a last block group that is very small. */
 #define DATA_PER_BITMAP_BYTE 32768
+#define RESIZE_ATTEMPTS      100
+#define ZEROING_STEP         (64 * MIB)
+#define RESIZE_PAUSE_US      200000
 /* LVM must not read DRBD devices, which can block. */
 #define LVM(command, ...)                                                                                    \
         VOLUME_RUN("lvm", command, "--config", "devices { filter=[\"r|/dev/drbd.*|\"] }", __VA_ARGS__)
@@ -39,8 +42,8 @@
 struct part {
         const char *file, *lvm_suffix, *link;
 };
-static const struct part metadata_part = {"volume.meta", "+meta", VOLUME_METADATA_LINK};
-static const struct part data_part = {"volume.img", "", VOLUME_DATA_LINK};
+static const struct part metadata_part = {VOLUME_METADATA_FILE, "+meta", VOLUME_METADATA_LINK};
+static const struct part data_part = {VOLUME_DATA_FILE, "", VOLUME_DATA_LINK};
 
 #define FILE_PATH(v, part) PATH_FORMAT("%s/%s", (v)->state_dir, (part)->file)
 #define LINK_PATH(v, part) PATH_FORMAT("%s/%s", (v)->run_dir, (part)->link)
@@ -132,6 +135,7 @@ static void create_files(const struct volume *v)
         const char *data = FILE_PATH(v, &data_part), *temporary = PATH_FORMAT("%s.new", data);
 
         remove_durably(FILE_PATH(v, &metadata_part));
+        remove_durably(PATH_FORMAT("%s/" VOLUME_IDENTITY_FILE, v->state_dir));
         remove_durably(temporary);
         extend_file(temporary, v->size);
         extend_file(FILE_PATH(v, &metadata_part), metadata_size(v->size));
@@ -197,12 +201,52 @@ static unsigned attach_file(const char *file)
         return info.lo_number;
 }
 
-static void control_loop_device(const char *file, unsigned long request)
+/* Returns a descriptor of the loop device to which the part's link leads, or -1. The name of the file at the time of the
+ * attachment shows that no other program has got the device since. */
+static int open_linked_loop_device(const struct volume *v, const struct part *part,
+                                   struct loop_info64 *ret_info)
+{
+        auto_close int loop = open(LINK_PATH(v, part), O_RDONLY | O_CLOEXEC);
+        char directory[PATH_MAX];
+
+        if (loop == -1 || ioctl(loop, LOOP_GET_STATUS64, ret_info) != 0 ||
+            !realpath(v->state_dir, directory) ||
+            strncmp((char *)ret_info->lo_file_name, PATH_FORMAT("%s/%s", directory, part->file),
+                    LO_NAME_SIZE - 2) != 0)
+                return -1;
+        return take_fd(&loop);
+}
+
+static bool is_file_lost(const struct volume *v, const struct part *part)
 {
         struct loop_info64 info;
-        auto_close int loop = find_loop_device(file, &info);
+        auto_close int loop = open_linked_loop_device(v, part, &info);
+        struct stat st;
 
-        volume_require(loop == -1 || ioctl(loop, request, 0UL) == 0, "change the loop device of %s", file);
+        return loop != -1 &&
+               (stat(FILE_PATH(v, part), &st) == 0 ? st.st_ino != info.lo_inode : errno == ENOENT);
+}
+
+static int open_loop_device(const struct volume *v, const struct part *part)
+{
+        struct loop_info64 info;
+        int loop = open_linked_loop_device(v, part, &info);
+
+        return loop == -1 && volume_has_entry(AT_FDCWD, FILE_PATH(v, part))
+                       ? find_loop_device(FILE_PATH(v, part), &info)
+                       : loop;
+}
+
+/* The link is removed first, because another program can get the loop device. */
+static void detach_file(const struct volume *v, const struct part *part)
+{
+        auto_close int loop = open_loop_device(v, part);
+
+        if (loop == -1 && !store_is_file(v))
+                return;
+        (void)unlink(LINK_PATH(v, part));
+        volume_require(loop == -1 || ioctl(loop, LOOP_CLR_FD, 0UL) == 0, "detach the loop device of %s",
+                       FILE_PATH(v, part));
 }
 
 /* --- Logical volumes --- */
@@ -226,7 +270,17 @@ static bool has_logical_volume(const struct volume *v, const struct part *part)
                       PATH_FORMAT("'%s'", name));
 }
 
-/* The DRBD engine takes a disk for blank if its first and last megabytes are. */
+/* Unused blocks must be equal on both nodes too, because the copies are compared. The steps let a signal end the program. */
+static void fill_with_zeros(const char *device, uint64_t from, uint64_t to)
+{
+        auto_close int fd = open_for_direct_io(device, O_WRONLY);
+
+        for (uint64_t at = from; at < to; at += ZEROING_STEP)
+                volume_require(ioctl(fd, BLKZEROOUT, (uint64_t[]){at, MIN(ZEROING_STEP, to - at)}) == 0,
+                               "write %s", device);
+        volume_require(fsync(fd) == 0, "write %s", device);
+}
+
 static void create_logical_volume(const struct volume *v, const struct part *part, uint64_t size)
 {
         const char *path = LVM_PATH(v, part);
@@ -235,10 +289,7 @@ static void create_logical_volume(const struct volume *v, const struct part *par
                 (void)LVM("lvremove", "-y", path);
         (void)LVM("lvcreate", "-y", "-Zn", "-Wn", "-n", LVM_NAME(v, part), "-L",
                   PATH_FORMAT("%" PRIu64 "m", size / MIB), find_volume_group(v));
-        auto_close int fd = open_for_direct_io(path, O_WRONLY);
-        volume_require(io_pwrite_all(fd, zeros, MIB, 0) == 0 &&
-                               io_pwrite_all(fd, zeros, MIB, read_size(path) - MIB) == 0 && fsync(fd) == 0,
-                       "write %s", path);
+        fill_with_zeros(path, 0, read_size(path));
 }
 
 static void create_logical_volumes(const struct volume *v)
@@ -309,30 +360,88 @@ static void create_state_directory(const struct volume *v)
                        "create %s", v->state_dir);
 }
 
-void store_attach(const struct volume *v)
+bool store_is_lost(const struct volume *v)
 {
-        if (!store_exists(v))
-                exit(AGENT_NOT_RUNNING);
-        create_state_directory(v);
-        if (!store_is_file(v))
-                write_record(v, "volume-group", find_volume_group(v));
-        else if (access("/dev/loop-control", F_OK) != 0)
-                (void)VOLUME_RUN("modprobe", "loop");
-        attach_part(v, &metadata_part);
-        attach_part(v, &data_part);
-        volume_print_fact("device", "/dev/drbd%u", reserve_minor(v));
-        volume_print_fact("size", "%" PRIu64, read_size(LINK_PATH(v, &data_part)));
+        if (access(LINK_PATH(v, &data_part), F_OK) != 0)
+                return false;
+        create_state_directory(v); /* It might have been deleted with the files. */
+        const struct part *part = is_file_lost(v, &data_part)       ? &data_part
+                                  : is_file_lost(v, &metadata_part) ? &metadata_part
+                                                                    : NULL;
+        if (part)
+                volume_print_fact("lost", "%s", FILE_PATH(v, part));
+        return part;
 }
 
-/* The links are removed first, because another program can get the loop devices. */
+static void attach_parts(const struct volume *v)
+{
+        create_state_directory(v);
+        if (!store_is_file(v)) {
+                write_record(v, "volume-group", find_volume_group(v));
+        } else {
+                if (access("/dev/loop-control", F_OK) != 0)
+                        (void)VOLUME_RUN("modprobe", "loop");
+                damage_check_files(v);
+                if (!volume_has_entry(AT_FDCWD, FILE_PATH(v, &metadata_part))) {
+                        extend_file(FILE_PATH(v, &metadata_part),
+                                    metadata_size(read_size(FILE_PATH(v, &data_part))));
+                        damage_check_files(v);
+                }
+        }
+        attach_part(v, &metadata_part);
+        attach_part(v, &data_part);
+}
+
+uint64_t store_read_size(const struct volume *v)
+{
+        return read_size(LINK_PATH(v, &data_part));
+}
+
+void store_attach(const struct volume *v)
+{
+        if (!store_is_lost(v)) {
+                if (!store_exists(v))
+                        exit(AGENT_NOT_RUNNING);
+                attach_parts(v);
+        }
+        volume_print_fact("device", "/dev/drbd%u", reserve_minor(v));
+        volume_print_fact("size", "%" PRIu64, store_read_size(v));
+}
+
 void store_detach(const struct volume *v)
 {
-        if (!store_is_file(v))
-                return;
-        (void)unlink(LINK_PATH(v, &data_part));
-        (void)unlink(LINK_PATH(v, &metadata_part));
-        control_loop_device(FILE_PATH(v, &data_part), LOOP_CLR_FD);
-        control_loop_device(FILE_PATH(v, &metadata_part), LOOP_CLR_FD);
+        detach_file(v, &data_part);
+        detach_file(v, &metadata_part);
+}
+
+void store_discard(const struct volume *v)
+{
+        damage_report(v, "a backing file was deleted or replaced");
+        store_detach(v);
+}
+
+struct store_room store_measure_room(const struct volume *v)
+{
+        struct store_room room = {0};
+        struct statvfs disk = {0};
+        struct stat st = {0};
+
+        if (store_is_file(v)) {
+                volume_require(stat(FILE_PATH(v, &data_part), &st) == 0 && statvfs(v->state_dir, &disk) == 0,
+                               "measure the free space in %s", v->state_dir);
+                return (struct store_room){.total = (uint64_t)disk.f_blocks * disk.f_frsize,
+                                           .free = (uint64_t)disk.f_bavail * disk.f_frsize,
+                                           .own = (uint64_t)st.st_blocks * 512};
+        }
+        const char *sizes = strstr(LVM("vgs", "--noheadings", "--nameprefixes", "--nosuffix", "--units", "b",
+                                       "-o", "vg_size,vg_free", find_volume_group(v)),
+                                   "LVM2_VG_SIZE=");
+        if (!sizes ||
+            sscanf(sizes, "LVM2_VG_SIZE='%" SCNu64 "' LVM2_VG_FREE='%" SCNu64, &room.total, &room.free) != 2)
+                agent_fail(AGENT_FAILED, "vgs does not show the size of volume group %s",
+                           find_volume_group(v));
+        room.own = store_read_size(v);
+        return room;
 }
 
 void store_create(const struct volume *v)
@@ -357,7 +466,9 @@ static void grow_part(const struct volume *v, const struct part *part, uint64_t 
                 return;
         }
         extend_file(FILE_PATH(v, part), size);
-        control_loop_device(FILE_PATH(v, part), LOOP_SET_CAPACITY);
+        auto_close int loop = open_loop_device(v, part);
+        volume_require(loop != -1 && ioctl(loop, LOOP_SET_CAPACITY, 0UL) == 0,
+                       "enlarge the loop device of %s", FILE_PATH(v, part));
 }
 
 /* A loop device deallocates the blocks that ext4 asks it to fill with zeros. */
@@ -373,9 +484,11 @@ static void allocate_holes(const char *path)
 
 void store_grow(const struct volume *v)
 {
-        grow_part(v, &metadata_part, metadata_size(v->size));
-        grow_part(v, &data_part, v->size);
-        volume_print_fact("size", "%" PRIu64, read_size(LINK_PATH(v, &data_part)));
+        uint64_t size = MAX(MAX(v->size, store_read_size(v)), growth_limit_size(v, v->wanted_size));
+
+        grow_part(v, &metadata_part, metadata_size(size));
+        grow_part(v, &data_part, size);
+        volume_print_fact("size", "%" PRIu64, store_read_size(v));
         allocate_holes(FILE_PATH(v, &data_part));
 }
 
@@ -409,16 +522,38 @@ static uint64_t read_filesystem_size(const char *device)
         return ((uint64_t)le32toh(high) << 32 | le32toh(low)) * EXT4_BLOCK_SIZE;
 }
 
-void store_extend_filesystem(const struct volume *v, uint64_t peer_size)
+/* ext4 does not read a block before it has written it, so the new blocks need no synchronization. DRBD refuses the change
+ * until the present slice of a comparison has ended. */
+static void extend_device(const struct volume *v)
 {
-        uint64_t size = read_size(v->device);
+        const char *argv[] = {"drbdsetup", "resize", v->device, "--assume-clean", NULL};
 
-        /* ext4 does not read a block before it has written it, so the new blocks need no synchronization. */
-        if (peer_size > size && read_size(LINK_PATH(v, &data_part)) > size)
-                (void)VOLUME_RUN("drbdsetup", "resize", v->device, "--assume-clean");
-        size = read_size(v->device);
-        if (read_filesystem_size(v->device) + SMALLEST_EXTENSION > size)
-                return;
-        (void)VOLUME_RUN("resize2fs", v->device);
-        agent_log_event("the volume has grown to %" PRIu64 " MiB", size / MIB);
+        for (int i = 0; i < RESIZE_ATTEMPTS; i++, usleep(RESIZE_PAUSE_US))
+                if (volume_try(argv))
+                        return;
+        (void)volume_run(argv);
+}
+
+uint64_t store_extend_filesystem(const struct volume *v, uint64_t peer_size)
+{
+        const char *comparable = PATH_FORMAT("%s" VOLUME_COMPARABLE_SUFFIX, LINK_PATH(v, &data_part));
+        uint64_t size = read_size(v->device), used = read_filesystem_size(v->device);
+
+        /* Discarded blocks need not be equal on both nodes. */
+        (void)file_write_value(PATH_FORMAT("/sys/block%s/queue/discard_max_bytes", strrchr(v->device, '/')),
+                               "0");
+        if (peer_size > size && store_read_size(v) > size) {
+                (void)unlink(comparable);
+                extend_device(v);
+                size = read_size(v->device);
+        }
+        if (used + SMALLEST_EXTENSION <= size) {
+                if (find_volume_group(v)[0] && !store_is_file(v))
+                        fill_with_zeros(v->device, used, size);
+                (void)VOLUME_RUN("resize2fs", v->device);
+                agent_log_event("the volume has grown to %" PRIu64 " MiB", size / MIB);
+        }
+        (void)file_write_text(comparable, PATH_FORMAT("%" PRIu64, read_filesystem_size(v->device)), 0600);
+        volume_print_fact("device-size", "%" PRIu64, size);
+        return size;
 }

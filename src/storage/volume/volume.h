@@ -8,10 +8,15 @@
 
 #include <stdint.h>
 
-#define MIB (UINT64_C(1) << 20)
+#define MIB          (UINT64_C(1) << 20)
+#define HOST_RESERVE (64 * MIB) /* A backing file always leaves this much of its file system free. */
 /* The names of the two parts of the backing store in the run directory. The DRBD engine knows the suffix. */
 #define VOLUME_DATA_LINK     "disk"
 #define VOLUME_METADATA_LINK "disk.meta"
+/* The names of a backing store's files in the state directory. */
+#define VOLUME_DATA_FILE     "volume.img"
+#define VOLUME_METADATA_FILE "volume.meta"
+#define VOLUME_IDENTITY_FILE "volume.identity"
 
 struct volume {
         const char *name, *node;
@@ -20,7 +25,11 @@ struct volume {
         const char *root;      /* The mount point of the file system. */
         const char *device;    /* The DRBD device. */
         const char *volume_group;
-        uint64_t size;      /* The size that the backing store is to have, or 0. */
+        uint64_t size;        /* The size that the backing store is to have, or 0. */
+        uint64_t wanted_size; /* The size that it is to have if the node has room to spare. */
+        uint64_t
+                needed_size; /* The space that the files and a path that is being added need together, or 0. */
+        bool size_is_automatic;
         char *const *paths; /* The configured paths. */
 };
 
@@ -31,6 +40,8 @@ void volume_require(bool succeeded, const char *format, ...) __attribute__((form
 /* Runs a system tool, and exits if it fails. Returns the tool's output, which is valid until the next call. */
 #define VOLUME_RUN(...) volume_run((const char *[]){__VA_ARGS__, NULL})
 const char *volume_run(const char *const *argv);
+/* Like volume_run(), but returns whether the tool has succeeded. */
+bool volume_try(const char *const *argv);
 /* Passes a result to haven-core. */
 void volume_print_fact(const char *key, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Returns whether the entry exists, and exits if that is unknown. */
@@ -44,13 +55,43 @@ void store_attach(const struct volume *v);
 void store_detach(const struct volume *v);
 void store_create(const struct volume *v);
 void store_grow(const struct volume *v);
+uint64_t store_read_size(const struct volume *v);
+/* The bytes of the file system or the volume group that holds the store: all, the free ones, and those of the store. */
+struct store_room {
+        uint64_t total, free, own;
+};
+struct store_room store_measure_room(const struct volume *v);
+/* Returns true, and prints that fact, if a loop device uses a backing file that has lost its name. The data then lasts only as
+ * long as the device. */
+bool store_is_lost(const struct volume *v);
+/* Gives up such a store, so that a new one can be created. DRBD must be down. */
+void store_discard(const struct volume *v);
 /* Creates the file system, unless the device has ever had one. */
 void store_format(const struct volume *v);
-/* Extends the DRBD device and the mounted file system to the size that both nodes provide. */
-void store_extend_filesystem(const struct volume *v, uint64_t peer_size);
+/* Extends the DRBD device and the mounted file system to the size that both nodes provide. Returns that size. */
+uint64_t store_extend_filesystem(const struct volume *v, uint64_t peer_size);
 bool store_is_file(const struct volume *v);
 /* Records on this node whether the volume might hold a path. If so, the configuration must keep the volume. */
 void store_set_in_use(const struct volume *v, bool in_use);
+
+/* --- damage.c --- */
+
+/* Tells haven-data that this node's copy is damaged, and logs `what`. */
+void damage_report(const struct volume *v, const char *what);
+/* Reports backing files that are not those that were last seen, or have lost their blocks. */
+void damage_check_files(const struct volume *v);
+/* Returns whether damage_check_files() would find something. Changes nothing. */
+bool damage_is_suspected(const struct volume *v);
+/* For a synchronous replica of a mounted file system. */
+void damage_check_superblock(const struct volume *v);
+
+/* --- growth.c --- */
+
+/* These two functions are for the primary. */
+bool growth_is_needed(const struct volume *v);
+void growth_print_wanted_size(const struct volume *v, uint64_t device_size);
+/* Returns the part of the size `wanted` for which this node has room to spare. */
+uint64_t growth_limit_size(const struct volume *v, uint64_t wanted);
 
 /* --- catalog.c --- */
 
@@ -79,7 +120,7 @@ void health_require_room(const char *path, int from, int to);
 void health_check_placeholder(const char *path);
 void health_check_host(const struct volume *v);
 void health_check_filesystem(const struct volume *v);
-/* Keeps writing the file system's cached changes, until standard output is closed. */
+/* Keeps writing the file system's cached changes, until standard output is closed or a check has become urgent. */
 void health_flush_continuously(const struct volume *v);
 
 /* --- owners.c --- */

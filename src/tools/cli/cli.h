@@ -210,6 +210,7 @@ enum cli_status command_invite(const struct command *command, const struct argum
 enum cli_status command_join_cluster(const struct command *command, const struct arguments *a);
 enum cli_status command_teardown(const struct command *command, const struct arguments *a);
 enum cli_status command_database(const struct command *command, const struct arguments *a);
+enum cli_status command_volume(const struct command *command, const struct arguments *a);
 enum cli_status command_mirror(const struct command *command, const struct arguments *a);
 enum cli_status command_disk(const struct command *command, const struct arguments *a);
 enum cli_status command_files(const struct command *command, const struct arguments *a);

@@ -208,6 +208,15 @@ const struct command cli_commands[] = {
          "  haven database rebuild shop-db db2\n"
          "  haven database adopt shop-db db1 --accept-loss\n",
          command_database},
+        {"volume", "verify|rebuild GROUP [NODE]", 2, 3, BIT(OPTION_JSON) | BIT(OPTION_ACCEPT_LOSS),
+         "compare or rebuild the copies of a volume",
+         "Runs an operation on the volume or the DRBD disk of GROUP, and prints its progress. You can run the\n"
+         "command on any node. See haven-volume(8).\n\n"
+         "  verify    Compares the two copies block by block, at low priority. Fails if they differ.\n"
+         "  rebuild   Replaces the replica on NODE with a new copy of the primary's data.\n\n"
+         "  haven volume verify shop\n"
+         "  haven volume rebuild shop web2\n",
+         command_volume},
         {"mirror", "list|verify|wait|deleted|quarantined|restore|discard [PATH...]", 1, 1024,
          BIT(OPTION_JSON) | BIT(OPTION_REPAIR) | BIT(OPTION_TIMEOUT) | BIT(OPTION_SINCE) |
                  BIT(OPTION_QUARANTINED) | BIT(OPTION_FORCE),

@@ -39,7 +39,7 @@ TEXT = """group files {
 """
 # haven's memory lies on a disk of its own: a socket does, too, and the host's files hold none
 PREPARE = """mkdir -p /run/drbd /var/lib/drbd %(state)s
-mount -w /dev/ubdb %(state)s
+mountpoint -q %(state)s || mount -w /dev/ubdb %(state)s
 [ -d %(state)s/haven ] || %(haven)s init -n %(name)s --state-dir %(state)s/haven"""
 
 

@@ -7,6 +7,7 @@ from lab.tools import run
 from lab.witness import Witness
 
 from .cluster import SLOW
+from .disk_faults import MOUNT_MAPPED
 from .drbd_storm import STATE, DrbdStorm, Pair
 from .guest import Guest
 
@@ -29,8 +30,10 @@ def group_text(name, *lines):
 
 
 class VolumePair(Pair):
-    def __init__(self, lab, groups, prepare=lambda guest: None, **machine):
+    def __init__(self, lab, groups, prepare=lambda guest: None, mapped=False, **machine):
         def prepare_all(guest):
+            if mapped:
+                guest.run(MOUNT_MAPPED)
             DrbdStorm.prepare(guest)
             prepare(guest)
 

@@ -13,6 +13,7 @@ from lab import now, wait_for
 from lab.rtnl import socket_in
 from lab.tools import run
 
+from . import disk_faults
 from .drbd_storm import GROUP, DrbdStorm
 from .rows import Rows, database
 from .volume_pair import DATA, VolumePair, group_text
@@ -21,6 +22,7 @@ POSTGRESQL = max(glob.glob("/usr/lib/postgresql/*/bin"), default=None)
 PATHS = ["%s/%s" % (DATA, name) for name in ("redis", "sqlite", "postfix", "postgresql")]
 VOLUME = "volume files { paths = {%s}  size = 128M }" % ", ".join(PATHS)
 POSTFIX_ID = 777
+BALLAST = PATHS[1] + "/ballast"  # No server uses this file, so damage to it on the primary harms nothing else.
 SQLITE_SERVER = """import socketserver, sqlite3, sys
 class Handler(socketserver.StreamRequestHandler):
     def handle(self):
@@ -183,6 +185,8 @@ def create_data(directory):
         run("install", "-d", "-o", str(POSTFIX_ID), os.path.join(directory, "postfix", name))
     with open(directory + "/sqlite/server.py", "w", encoding="ascii") as f:
         f.write(SQLITE_SERVER)
+    with open(directory + "/sqlite/ballast", "w", encoding="ascii") as f:
+        f.write("intact\n" * 1000)
     shutil.chown(directory + "/postgresql", "postgres", "postgres")
     run("runuser", "-u", "postgres", "--", POSTGRESQL + "/initdb", "--no-sync", "--no-locale", "--wal-segsize=1", directory + "/postgresql")
     with open(directory + "/postgresql/pg_hba.conf", "w", encoding="ascii") as f:
@@ -192,9 +196,56 @@ def create_data(directory):
 class VolumeStorm(DrbdStorm):
     FILLED = PATHS[1]
     EACH = 5
+
+    def is_active(self, node):
+        """Waits for two good copies first, because a pair cannot survive the loss of its only one."""
+        self.wait_well()
+        return self.cluster.owner(GROUP) == node.name
+
+    def peer(self, node):
+        return next(n for n in self.cluster.nodes.values() if n is not node)
+
+    def disk_reverted(self, node):
+        self.is_active(node)
+        disk_faults.take_snapshot(node.machine)
+        self.writer.wait_more(self.story, count=15)
+        power_on = self.power_cut(node)
+        disk_faults.revert(node.machine)
+        return power_on
+
+    def disk_slow(self, node):
+        is_active = self.is_active(node)
+        disk_faults.delay_writes(node.machine, 250)
+        if not is_active:
+            self.cluster.wait(lambda: "replica-slow" in self.peer(node).haven("health", "--json", check=False).stdout, "health names it")
+        return lambda: disk_faults.delay_writes(node.machine, 0)
+
+    def own_disk_full(self, node):
+        """The node must serve with it."""
+        self.is_active(node)
+        disk_faults.fill(node.machine)
+        power_on = self.power_cut(self.peer(node))
+        self.wait_writes()
+        return lambda: (disk_faults.unfill(node.machine), power_on())
+
+    def disk_damaged(self, node):
+        """The operator does what haven-volume(8) says."""
+        is_active = self.is_active(node)
+        disk_faults.overwrite_block(node.machine, disk_faults.find_block((node if is_active else self.peer(node)).machine, BALLAST))
+        assert "KiB differ" in node.haven("volume", "verify", GROUP, check=False, timeout=900).stderr, self.story()
+        if is_active:
+            self.cluster.order("move", GROUP, "--force")
+        node.haven("volume", "rebuild", GROUP, node.name, timeout=600)
+
+    def backing_file_deleted(self, node):
+        self.is_active(node)
+        node.machine.run("rm %s/volume.img" % disk_faults.STORE)
+        self.cluster.wait_command(node.name, "test -e %s/volume.img" % disk_faults.STORE)
+
+    DISK_KINDS = [disk_reverted, disk_slow, own_disk_full, disk_damaged, backing_file_deleted]
     KINDS = [DrbdStorm.power_cut, DrbdStorm.power_cut, DrbdStorm.follower_cut, DrbdStorm.all_power_cut, DrbdStorm.nodes_apart,
              DrbdStorm.alone, DrbdStorm.copy_link_cut, DrbdStorm.all_killed, DrbdStorm.core_killed, DrbdStorm.left, DrbdStorm.moved,
-             DrbdStorm.disk_full]
+             DrbdStorm.disk_full, *DISK_KINDS]
     LASTS = [1.0, 4.0, 10.0]
     storage, clients = VOLUME, ()
 
@@ -212,7 +263,7 @@ class VolumeStorm(DrbdStorm):
                 POSTGRESQL, PATHS[3]),
             "address %s/24 { device = front }" % self.address)
         return VolumePair(self.lab, [group], lambda guest: guest.run(INSTALL_POSTFIX.format(id=POSTFIX_ID, root=postfix)),
-                          memory=320, content=content)
+                          mapped=True, memory=320, content=content)
 
     def start(self):
         self.cluster.start(timeout=300)
@@ -239,4 +290,6 @@ class VolumeStorm(DrbdStorm):
     def check(self):
         for client in self.clients:
             client.check()
+        self.cluster.wait(lambda: any(n.machine.run("test $(grep -cx intact %s) = 1000" % BALLAST, check=False).returncode == 0
+                                      for n in self.cluster.running()), "the active node has the intact file")
         return super().check() + sum(len(client.acks) for client in self.clients)

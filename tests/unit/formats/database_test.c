@@ -98,6 +98,23 @@ static void test_superseded(void **state)
         assert_true(m.desired.superseded);
 }
 
+static void test_disk_speed_and_comparison(void **state)
+{
+        static const char desired[] = "{\"want\":\"follow\",\"slow\":[\"beta\"],\"older_peer\":true}";
+        static const char observed[] =
+                "{\"role\":\"follower\",\"data\":\"marked\",\"write_ms\":250,\"warnings\":{\"differ\":\"4 KiB\"}}";
+
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        assert_int_equal(data_message_decode(&m.settings, desired, strlen(desired), &m),
+                         DATA_MESSAGE_DESIRED_STATE);
+        assert_true(m.desired.slow == 1 << BETA && m.desired.has_older_peer);
+        assert_int_equal(data_message_decode(&m.settings, observed, strlen(observed), &m),
+                         DATA_MESSAGE_OBSERVED_STATE);
+        assert_int_equal(m.observed.write_ms, 250);
+        assert_string_equal(m.observed.warning[DATA_WARN_COPIES_DIFFER], "4 KiB");
+        assert_int_equal(data_operation_from_name("verify"), DATA_OP_VERIFY);
+}
+
 static void test_unit_and_replay(void **state)
 {
         static const char sample[] = "next/database-unit.txt";
@@ -221,10 +238,15 @@ static void test_mariadb_stream(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_messages),        cmocka_unit_test(test_operation),
-                cmocka_unit_test(test_superseded),      cmocka_unit_test(test_unit_and_replay),
-                cmocka_unit_test(test_switchover_loss), cmocka_unit_test(test_state_and_marker),
-                cmocka_unit_test(test_mariadb_stream),  cmocka_unit_test(test_replay_target),
+                cmocka_unit_test(test_messages),
+                cmocka_unit_test(test_operation),
+                cmocka_unit_test(test_superseded),
+                cmocka_unit_test(test_unit_and_replay),
+                cmocka_unit_test(test_switchover_loss),
+                cmocka_unit_test(test_state_and_marker),
+                cmocka_unit_test(test_mariadb_stream),
+                cmocka_unit_test(test_replay_target),
+                cmocka_unit_test(test_disk_speed_and_comparison),
                 cmocka_unit_test(test_drbd_handler),
         };
 

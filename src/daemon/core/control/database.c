@@ -6,6 +6,7 @@
 #include "daemon/core/control/database.h"
 
 #include "base/handle.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "config/resource/replicas.h"
 #include "resource/types/database/data_helper.h"
@@ -175,7 +176,11 @@ static int resolve_target_node(const struct core *core, const struct request *r,
                 return node;
         const struct config_group *g = &core->config->group[group];
         const char *name = core->config->node[node].name;
-        if (!config_replicated_resource(g) || resource_kind_uses_drbd(config_replicated_resource(g)->kind))
+        const struct config_resource *data = config_replicated_resource(g);
+        bool is_disk = data && resource_kind_uses_drbd(data->kind);
+        if (!is_disk && strcmp(r->operation, "verify") == 0)
+                text_format(text, size, "group %s has no volume or drbd section", g->name);
+        else if (!data || (is_disk && !TEXT_IS_ONE_OF(r->operation, "status", "verify", "rebuild")))
                 text_format(text, size, "group %s has no postgresql, mariadb or mysql section", g->name);
         else if (!core_group_has_node(g, node))
                 text_format(text, size, "%s is not a node of group %s", name, g->name);

@@ -20,7 +20,14 @@ static void on_checked(struct volume_resource *v, int status, const char *output
                 v->finding[i][0] = '\0';
                 (void)volume_read_fact(output, key, v->finding[i], sizeof(v->finding[i]));
         }
+        if (v->own.size == 0) /* The store has been discarded meanwhile. */
+                return;
+        if (volume_read_number(output, "size", v->own.size) != v->own.size)
+                v->check.due = INSTANT_LONG_AGO;
         v->own.size = volume_read_number(output, "size", v->own.size);
+        v->own.device_size = volume_read_number(output, "device-size", 0);
+        v->own.wanted_size = volume_read_number(output, "wanted", 0);
+        volume_read_lost_file(v, output);
         (void)volume_read_fact(output, "owners", v->own.owners, sizeof(v->own.owners));
         v->is_mountable = volume_read_number(output, "mountable", v->own.is_mounted);
         if (status == AGENT_NOT_RUNNING)
@@ -85,6 +92,19 @@ const char *volume_status_detail(const struct resource *r)
         return primary->is_mounted && !primary->paths[0] && primary->incoming == 0 ? "empty" : NULL;
 }
 
+static void raise_lost_store(const struct volume_resource *v, const struct problem_sink *to)
+{
+        struct problem *p = problem_raise(
+                to, &problem_volume_store_lost,
+                "%s was deleted or replaced, so this node's copy ends with its next reboot", v->lost_file);
+
+        if (!v->own.is_mounted && !v->peer.is_mounted)
+                problem_set_remedy(
+                        p,
+                        "do not reboot this node; run 'haven start %s', so that haven can copy the data to a new file",
+                        v->r.group);
+}
+
 void volume_report_problems(struct resource *r, const struct problem_sink *to)
 {
         const struct volume_resource *v = (const struct volume_resource *)r;
@@ -103,6 +123,8 @@ void volume_report_problems(struct resource *r, const struct problem_sink *to)
                                 "the files were moved into a volume whose backing store is missing on both nodes"),
                         "restore it, or to start from this node's own files, run 'haven move %s %s --accept-loss'",
                         r->group, r->context->setup.config->node[r->context->setup.self].name);
+        if (v->lost_file[0])
+                raise_lost_store(v, to);
         if (describe_preparation(v))
                 problem_raise(to, &problem_volume_incomplete, "%s", describe_preparation(v));
         for (size_t i = 0; i < VOLUME_FINDINGS; i++)

@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 /* Returns the value of the first line "haven-KEY:VALUE" from `output` on, or NULL. */
 static const char *find_fact(const char *output, const char *key)
@@ -55,7 +56,18 @@ static char **build_environment(const struct volume_resource *v)
         variable_list_add(&list, "VOLUME_DEVICE=%s", v->drbd ? v->drbd->config.drbd.device : "");
         variable_list_add(&list, "VOLUME_GROUP=%s", s->volume_group);
         variable_list_add(&list, "VOLUME_SIZE=%" PRIu64,
-                          v->lacks_store ? volume_choose_size(v) : (uint64_t)s->size);
+                          v->lacks_store
+                                  ? volume_choose_size(v)
+                                  : MAX((uint64_t)s->size, v->peer.is_mounted ? v->peer.device_size : 0));
+        if (s->size == 0) {
+                variable_list_add(&list, "VOLUME_SIZE_IS_AUTOMATIC=1");
+                variable_list_add(&list, "VOLUME_WANTED_SIZE=%" PRIu64,
+                                  v->peer.is_mounted   ? v->peer.wanted_size
+                                  : v->own.wanted_size ? v->peer.size
+                                                       : 0);
+                variable_list_add(&list, "VOLUME_NEEDED_SIZE=%" PRIu64,
+                                  v->own.incoming > 0 ? v->needed_size : 0);
+        }
         variable_list_add(&list, "VOLUME_PEER_SIZE=%" PRIu64, v->view.status.answers ? v->peer.size : 0);
         if (r->state != RESOURCE_STARTING && r->pause != RESOURCE_PAUSE_IN_EFFECT)
                 variable_list_add(&list, "VOLUME_SERVICES_RUN=1");
@@ -64,6 +76,9 @@ static char **build_environment(const struct volume_resource *v)
         if (v->peer.is_mounted) {
                 variable_list_add(&list, "VOLUME_PEER_PATHS=%s", v->peer.paths);
                 variable_list_add(&list, "VOLUME_PEER_OWNERS=%s", v->peer.owners);
+                if (v->view.status.data == DATA_REPLICA_VERIFIED &&
+                    v->instructions.sync_set >> setup->self & 1)
+                        variable_list_add(&list, "VOLUME_IS_SYNCHRONOUS=1");
         }
         return variable_list_finish(&list);
 }

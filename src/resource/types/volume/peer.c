@@ -1,7 +1,8 @@
 /* What the two nodes of a volume agree on: its size, and whose files it starts from.
  *
  * Each node publishes the note "volume GROUP NAME NODE", whose value is
- * "INCARNATION RANK CONTENT DATA_BYTES SIZE IS_MOUNTED INCOMING|PATHS|OWNERS". Later releases may add numbers and parts. */
+ * "INCARNATION RANK CONTENT DATA_BYTES SIZE IS_MOUNTED INCOMING|PATHS|OWNERS|DEVICE_SIZE WANTED_SIZE".
+ * Later releases may add numbers and parts. */
 #include "resource/types/volume/volume_internal.h"
 
 #include "base/text.h"
@@ -12,7 +13,7 @@
 #include <sys/param.h>
 
 #define NOTE_NAME_SIZE (3 * NAME_SIZE + 16)
-#define NOTE_SIZE      (VOLUME_HASHES_SIZE + VOLUME_OWNERS_SIZE + 96)
+#define NOTE_SIZE      (VOLUME_HASHES_SIZE + VOLUME_OWNERS_SIZE + 128)
 #define GIB            (UINT64_C(1) << 30)
 
 static const char *format_note_name(const struct resource *r, int node, char name[static NOTE_NAME_SIZE])
@@ -35,6 +36,8 @@ struct volume_facts volume_parse_note(const char *note, uint32_t incarnation)
                 return (struct volume_facts){0};
         text_format(f.paths, sizeof(f.paths), "%.*s", (int)(owners - paths - 1), paths + 1);
         text_format(f.owners, sizeof(f.owners), "%.*s", (int)strcspn(owners + 1, "|"), owners + 1);
+        (void)sscanf(owners + 1 + strcspn(owners + 1, "|"), "|%" SCNu64 " %" SCNu64, &f.device_size,
+                     &f.wanted_size);
         return f;
 }
 
@@ -44,9 +47,10 @@ static void publish_facts(const struct volume_resource *v)
         const struct volume_facts *f = &v->own;
         char name[NOTE_NAME_SIZE], note[NOTE_SIZE];
 
-        text_format(note, sizeof(note), "%" PRIu32 " %u %u %" PRIu64 " %" PRIu64 " %u %u|%s|%s",
+        text_format(note, sizeof(note),
+                    "%" PRIu32 " %u %u %" PRIu64 " %" PRIu64 " %u %u|%s|%s|%" PRIu64 " %" PRIu64,
                     s->notes->incarnation(s->user, s->self), f->rank, f->content, f->data_bytes, f->size,
-                    f->is_mounted, f->incoming, f->paths, f->owners);
+                    f->is_mounted, f->incoming, f->paths, f->owners, f->device_size, f->wanted_size);
         const char *published = s->notes->get(s->user, format_note_name(&v->r, s->self, name));
         if (!published || strcmp(published, note) != 0)
                 (void)s->notes->put(s->user, name, note);
@@ -80,8 +84,8 @@ void volume_exchange_facts(struct volume_resource *v)
         struct volume_facts peer = volume_parse_note(note, s->notes->incarnation(s->user, v->peer_node));
         /* The note of a former primary can be older than a change of the paths. */
         peer.is_mounted = peer.is_mounted && v->instructions.upstream == v->peer_node;
-        if (peer.size != v->peer.size || peer.is_mounted > v->peer.is_mounted ||
-            strcmp(peer.paths, v->peer.paths) != 0)
+        if (peer.size != v->peer.size || peer.wanted_size != v->peer.wanted_size ||
+            peer.is_mounted > v->peer.is_mounted || strcmp(peer.paths, v->peer.paths) != 0)
                 v->check.due = INSTANT_LONG_AGO;
         v->peer = peer;
         v->own.rank = rank_own_files(v, g);

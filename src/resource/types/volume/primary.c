@@ -139,7 +139,10 @@ static void mount_paths(struct volume_resource *v)
 
 static void on_flush_ended(struct volume_resource *v, int status, const char *output)
 {
-        v->flush.due = instant_add(instant_now(), span_s(1));
+        if (status == 0)
+                v->check.due = INSTANT_LONG_AGO;
+        else
+                v->flush.due = instant_add(instant_now(), span_s(1));
 }
 
 /* --- Moving paths --- */
@@ -164,6 +167,9 @@ static void record_transfer_result(struct volume_resource *v, span retry_delay)
 static void on_copied(struct volume_resource *v, int status, const char *output)
 {
         v->phase = status == 0 ? PHASE_PAUSE : PHASE_SERVE;
+        v->needed_size = volume_read_number(output, "needed", 0);
+        if (v->needed_size != 0)
+                v->check.due = INSTANT_LONG_AGO;
         record_transfer_result(v, COPY_RETRY_DELAY);
 }
 

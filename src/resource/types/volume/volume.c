@@ -86,16 +86,33 @@ static int create_parts(struct volume_resource *v, const char *device)
         return error;
 }
 
+/* A lost store is replaced while the other node serves the data. */
+static bool must_replace_store(const struct volume_resource *v)
+{
+        return v->lost_file[0] && v->peer.is_mounted && v->r.state == RESOURCE_STOPPED && !v->r.maintenance;
+}
+
 static void instruct_drbd(struct volume_resource *v)
 {
         if (v->own.size == 0)
                 return;
         v->drbd->maintenance = v->filesystem->maintenance = v->r.maintenance;
-        v->drbd->ops->set_replication(v->drbd, &v->instructions, v->shut_down,
+        v->drbd->ops->set_replication(v->drbd, &v->instructions, v->shut_down || must_replace_store(v),
                                       v->users_stopping || v->r.state == RESOURCE_STOPPING);
 }
 
 /* --- The backing store --- */
+
+/* A primary with a lost store gives the group to a replica that has an intact one. */
+void volume_read_lost_file(struct volume_resource *v, const char *output)
+{
+        v->lost_file[0] = '\0';
+        bool is_lost = volume_read_fact(output, "lost", v->lost_file, sizeof(v->lost_file));
+        if (is_lost != v->r.less_preferred)
+                resource_report_phrase(
+                        &v->r, is_lost ? RESOURCE_EV_PREFERENCE_LOWERED : RESOURCE_EV_PREFERENCE_RESTORED,
+                        "%s", is_lost ? "has lost a backing file" : "has its backing files again");
+}
 
 static void on_attached(struct volume_resource *v, int status, const char *output)
 {
@@ -108,6 +125,7 @@ static void on_attached(struct volume_resource *v, int status, const char *outpu
             (!v->drbd && create_parts(v, device) != 0))
                 return;
         v->own.size = volume_read_number(output, "size", 0);
+        volume_read_lost_file(v, output);
         instruct_drbd(v);
         /* Otherwise the first command to haven-data could demote a primary that this haven-core is adopting. */
         if (resource_should_be_primary(&v->r))
@@ -124,6 +142,21 @@ static void on_measured(struct volume_resource *v, int status, const char *outpu
 static void on_created(struct volume_resource *v, int status, const char *output)
 {
         v->lacks_store = status != 0;
+}
+
+/* Whatever the result, the action "attach" finds out what is left. */
+static void on_discarded(struct volume_resource *v, int status, const char *output)
+{
+}
+
+static void discard_lost_store(struct volume_resource *v)
+{
+        if (v->view.status.role != DATA_ROLE_DOWN ||
+            v->instructions.sync_set >> v->r.context->setup.self & 1 ||
+            !volume_job_start(&v->store, "discard", SPAN_ZERO, on_discarded))
+                return;
+        volume_job_cancel(&v->check);
+        v->own.size = 0; /* DRBD gets no instruction until a store is attached. */
 }
 
 /* Takes over `paths`. */
@@ -154,6 +187,8 @@ static void follow_projects(struct volume_resource *v)
 
 static void provide_store(struct volume_resource *v)
 {
+        if (v->own.size != 0 && must_replace_store(v))
+                discard_lost_store(v);
         if (v->awaits_projects && !v->is_measured && (v->lacks_store || v->own.content == CONTENT_NONE))
                 return;
         if (!v->is_measured && (v->lacks_store || v->own.content == CONTENT_NONE))
@@ -229,6 +264,7 @@ static void change_role(struct volume_resource *v, enum volume_phase phase)
         forget_failed_transfers(v);
         memset(v->finding, 0, sizeof(v->finding));
         v->own.is_mounted = v->own.incoming = v->outgoing = 0;
+        v->own.wanted_size = v->needed_size = 0;
         v->phase = phase;
         volume_wake(v);
 }
@@ -280,6 +316,7 @@ static void volume_teardown(struct resource *r)
                 action_free(detach.action);
         }
         v->has_copy = v->lacks_store = false;
+        v->lost_file[0] = '\0';
         v->own.size = 0;
         v->view = (struct replica_view){0};
 }

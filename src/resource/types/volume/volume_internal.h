@@ -41,6 +41,8 @@ struct volume_facts {
         unsigned incoming;   /* The number of paths that are still on the node's own disks. */
         char paths[VOLUME_HASHES_SIZE];
         char owners[VOLUME_OWNERS_SIZE];
+        uint64_t device_size; /* The size of the DRBD device, which every backing store needs. */
+        uint64_t wanted_size; /* The size to which the volume should grow by itself, or 0. */
 };
 
 /* The next step of the primary. */
@@ -68,8 +70,10 @@ struct volume_resource {
         /* The paths in `r.config` are those of the group's compose projects, which might not be known yet. */
         bool follows_projects, awaits_projects;
         bool lacks_store, is_measured;
-        bool has_placeholders;         /* The measurement has found a path that a volume has held. */
-        struct volume_facts own, peer; /* `peer` is all zeros unless the other node is online. */
+        char lost_file[PROBLEM_TEXT_SIZE]; /* A backing file that is in use although it was deleted, or "". */
+        uint64_t needed_size;              /* What the last copy into the volume has lacked room for, or 0. */
+        bool has_placeholders;             /* The measurement has found a path that a volume has held. */
+        struct volume_facts own, peer;     /* `peer` is all zeros unless the other node is online. */
         int peer_node;
         struct replica_view view;
 
@@ -88,6 +92,11 @@ static inline void volume_wake(struct volume_resource *v)
 {
         loop_timer_set_soon(v->timer);
 }
+
+/* --- volume.c --- */
+
+/* Notes from the output of an action whether the backing store is lost. */
+void volume_read_lost_file(struct volume_resource *v, const char *output);
 
 /* --- job.c --- */
 

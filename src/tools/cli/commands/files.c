@@ -8,6 +8,7 @@
 #include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "config/parser/syntax_tree.h"
 #include "config/schema/schema.h"
@@ -16,6 +17,7 @@
 #include "mirror/net/keys.h"
 #include "mirror/request/format.h"
 #include "net/heartbeat/key.h"
+#include "resource/types/volume/settings.h"
 #include "tools/cli/json_result.h"
 
 #include <errno.h>
@@ -58,6 +60,9 @@ static bool parse_snapshot_line(const char *line, struct lvm_snapshot *ret)
         return true;
 }
 
+#define BACKING_DISK(r)                                                                                      \
+        ((r)->kind == RESOURCE_VOLUME ? PATH_FORMAT(VOLUME_RUN_DIR "/%s/disk", (r)->name) : (r)->drbd.disk)
+
 /* Returns true if the snapshot's origin is the backing device of the DRBD resource. Device numbers are
  * compared, because a device can have many names. */
 static bool is_snapshot_of_resource(const struct config_resource *r, const struct lvm_snapshot *s)
@@ -66,7 +71,7 @@ static bool is_snapshot_of_resource(const struct config_resource *r, const struc
         struct stat a, b;
 
         text_format(path, sizeof(path), "/dev/%s/%s", s->volume_group, s->origin);
-        return stat(path, &a) == 0 && stat(r->drbd.disk, &b) == 0 && a.st_rdev == b.st_rdev;
+        return stat(path, &a) == 0 && stat(BACKING_DISK(r), &b) == 0 && a.st_rdev == b.st_rdev;
 }
 
 static void print_snapshot(const struct lvm_snapshot *s, json_t *to)
@@ -134,7 +139,7 @@ static const char *query_logical_volumes(char message[static LVM_OUTPUT_SIZE])
                        : "the LVM command 'lvs' failed; run it to see the error";
 }
 
-/* Lists the LVM snapshots that haven has kept for a drbd resource. Appends the list to the JSON array `all`,
+/* Lists the LVM snapshots that haven has kept for a volume or a drbd resource. Appends the list to the JSON array `all`,
  * or prints text if `all` is NULL. */
 static enum cli_status cli_show_drbd_snapshots(const struct config_group *g, const struct config_resource *r,
                                                json_t *all)
@@ -144,19 +149,20 @@ static enum cli_status cli_show_drbd_snapshots(const struct config_group *g, con
         auto_free char *message = config_xcalloc(1, LVM_OUTPUT_SIZE);
 
         if (!all)
-                printf("drbd %s\n", r->name);
+                printf("%s %s\n", config_resource_type_name(r->kind), r->name);
         const char *unknown = query_logical_volumes(message);
         size_t count = list_snapshots(r, message, snapshots, &last);
         if (unknown && count == 0) {
                 json_decref(snapshots);
-                return cli_fail("cannot list the snapshots of %s: %s", r->drbd.disk, unknown);
+                return cli_fail("cannot list the snapshots of %s: %s", BACKING_DISK(r), unknown);
         }
         if (all)
-                json_array_append_new(all, json_pack("{s:s, s:o}", "drbd", r->name, "snapshots", snapshots));
+                json_array_append_new(all, json_pack("{s:s, s:o}", config_resource_type_name(r->kind),
+                                                     r->name, "snapshots", snapshots));
         else if (count > 0)
                 print_snapshot_advice(g, &last);
         else
-                puts("  no snapshots on this node");
+                puts("  no snapshots on this node; haven-volume(8) shows how to read a copy that is not synchronous");
         return CLI_OK;
 }
 
@@ -346,7 +352,8 @@ static bool is_resource_selected(const struct arguments *a, const struct config_
 
         while (n > 1 && a->positional[0][n - 1] == '/')
                 n--;
-        return (r->kind == RESOURCE_MIRROR || (r->kind == RESOURCE_DRBD && !has_force_or_accept_loss(a))) &&
+        return (r->kind == RESOURCE_MIRROR ||
+                (resource_kind_uses_drbd(r->kind) && !has_force_or_accept_loss(a))) &&
                (a->count == 0 || (strlen(r->name) == n && strncmp(r->name, a->positional[0], n) == 0));
 }
 
@@ -375,8 +382,8 @@ enum cli_status command_files(const struct command *command, const struct argume
                         if (orders)
                                 status = cli_result_mark_changed_if_ok(store_mirror_command(
                                         r->name, a->given[OPTION_FORCE] ? "new" : "take"));
-                        else if ((r->kind == RESOURCE_DRBD ? cli_show_drbd_snapshots(&c->group[g], r, all)
-                                                           : show_mirror_quarantine(r, all)) != CLI_OK)
+                        else if ((r->kind != RESOURCE_MIRROR ? cli_show_drbd_snapshots(&c->group[g], r, all)
+                                                             : show_mirror_quarantine(r, all)) != CLI_OK)
                                 status = CLI_FAILED;
                 }
         if (all)
@@ -387,7 +394,7 @@ enum cli_status command_files(const struct command *command, const struct argume
                         a->count
                                 ? cli_fail(
                                           "%s has no mirror%s section named %s; 'haven files' without an argument lists the names",
-                                          c->path, orders ? "" : " or drbd", a->positional[0])
+                                          c->path, orders ? "" : ", volume or drbd", a->positional[0])
                                 : cli_fail(
                                           "%s has no mirror; to add one, write 'mirror /srv/www { }' in a group",
                                           c->path);

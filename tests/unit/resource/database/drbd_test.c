@@ -166,6 +166,26 @@ static const struct {
 } plan_cases[] = {
         {{0}, {FOLLOWS}, DRBD_ACTION_UP},
         {{0}, {.goal = DATA_GOAL_DOWN}, DRBD_ACTION_NONE},
+        /* K18: no role connects a disk that might have gone back in time. */
+        {{0}, {FOLLOWS, .holds_connection = true}, DRBD_ACTION_UP_STANDALONE},
+        {{0}, {LEADS, .holds_connection = true}, DRBD_ACTION_UP_STANDALONE},
+        {{GOOD}, {FOLLOWS, .holds_connection = true}, DRBD_ACTION_NONE},
+        {{GOOD}, {LEADS, .holds_connection = true}, DRBD_ACTION_WAIT},
+        {{GOOD}, {LEADS, .holds_connection = true, .peer_removed = true}, DRBD_ACTION_PROMOTE},
+        {{GOOD, .primary = true}, {LEADS, .holds_connection = true, .peer_removed = true}, DRBD_ACTION_NONE},
+        {{TOGETHER}, {FOLLOWS, .holds_connection = true}, DRBD_ACTION_NONE},
+        {{TOGETHER}, {FOLLOWS, .must_reset = true}, DRBD_ACTION_DOWN},
+        {{APART, .primary = true},
+         {LEADS, .resync_peer = true, .peer_removed = true},
+         DRBD_ACTION_DISCONNECT},
+        {{GOOD, .primary = true},
+         {LEADS, .resync_peer = true, .peer_removed = true},
+         DRBD_ACTION_INVALIDATE_PEER},
+        /* K17: a slow replica is disconnected only after it has left the set. */
+        {{TOGETHER, .primary = true}, {LEADS, .peer_slow = true}, DRBD_ACTION_NONE},
+        {{TOGETHER, .primary = true},
+         {LEADS, .peer_slow = true, .peer_removed = true},
+         DRBD_ACTION_DISCONNECT},
         /* K2: who was away comes back when that is noted, for DRBD would let the owner go on at once */
         {{0}, {FOLLOWS, .stay_disconnected = true}, DRBD_ACTION_UP_STANDALONE},
         {{GOOD, .connection = DRBD_CONNECTING}, {FOLLOWS, .stay_disconnected = true}, DRBD_ACTION_DISCONNECT},
@@ -513,6 +533,17 @@ static void test_unsafe_options_are_found(void **state)
         assert_false(drbd_options_are_safe("net {\n}\ndisk {\n}\n"));
 }
 
+static void test_no_part_of_the_secret_is_shown(void **state)
+{
+        char text[] =
+                "89abcdef00 'drbdsetup connect 1234 --shared-secret=0123456789abcdef00' --shared-secret=012345678";
+
+        drbd_hide_secret(text, "0123456789abcdef00");
+        assert_string_equal(
+                text,
+                "********** 'drbdsetup connect 1234 --shared-secret=******************' --shared-secret=*********");
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -529,6 +560,7 @@ int main(void)
                 cmocka_unit_test(test_failed_lookup_keeps_the_snapshot),
                 cmocka_unit_test(test_both_drbd_versions_accept_the_resource_file),
                 cmocka_unit_test(test_file),
+                cmocka_unit_test(test_no_part_of_the_secret_is_shown),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

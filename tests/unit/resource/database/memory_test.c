@@ -125,6 +125,14 @@ static void test_recorded_mount_point_applies_only_to_its_data_directory(void **
         assert_string_equal(loaded.mount, "");
 }
 
+static void test_recorded_resync_of_the_peer_is_read(void **state)
+{
+        struct data_persistent_state loaded;
+
+        load_recorded_state(", \"resync_peer\": true", &loaded);
+        assert_true(loaded.resync_peer);
+}
+
 static void test_recorded_sole_copy_is_read_without_a_configuration(void **state)
 {
         static const char recorded[] =
@@ -228,6 +236,7 @@ int main(void)
                 cmocka_unit_test(test_data_from_before_a_choice_must_be_kept),
                 cmocka_unit_test(test_recorded_mount_point_applies_only_to_its_data_directory),
                 cmocka_unit_test(test_recorded_sole_copy_is_read_without_a_configuration),
+                cmocka_unit_test(test_recorded_resync_of_the_peer_is_read),
                 cmocka_unit_test(test_damaged_state_is_detected),
                 cmocka_unit_test(test_another_name)};
 

@@ -322,6 +322,9 @@ static void test_note_of_a_volume_is_read(void **state)
         assert_false(volume_parse_note(note, 8).is_mounted);
         assert_false(volume_parse_note("7 4 2 8192 50331648 1 1|5d0a", 7).is_mounted);
         assert_string_equal(volume_parse_note("7 4 2 0 0 1 0 9||u:a:1 |later", 7).owners, "u:a:1 ");
+        const struct volume_facts growing =
+                volume_parse_note("7 0 2 0 50331648 1 0|5d0a6c1e ||50331648 83886080", 7);
+        assert_true(f.device_size == 0 && growing.device_size == 48 << 20 && growing.wanted_size == 80 << 20);
 }
 
 static void test_record_of_a_compose_project_is_read(void **state)

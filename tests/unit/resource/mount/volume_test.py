@@ -358,6 +358,50 @@ def test_a_damaged_file_system_is_not_replaced(node):
         assert device.read(4096) == bytes(4096)
 
 
+@pytest.mark.parametrize("damage", [
+    "truncate -s 0 volume.img; truncate -s 32M volume.img", "truncate -s 30M volume.img", "cp volume.img new; mv new volume.img",
+    "rm volume.meta", ""])
+def test_backing_files_that_were_damaged_while_detached_are_reported(node, damage):
+    node.act("create", size=32 * MIB)
+    node.act("attach")
+    node.act("detach")
+    run("sh", "-c", "cd %s; %s" % (node.state, damage))
+    assert "haven-size:%d" % (32 * MIB) in node.act("attach", device="")
+    assert (node.state / "volume-damaged").exists() == bool(damage)
+    (node.state / "volume-damaged").unlink(missing_ok=True)
+    node.act("check-standby")
+    assert not (node.state / "volume-damaged").exists()
+
+
+def test_the_recorded_identity_is_read(node):
+    node.act("create", size=32 * MIB)
+    inodes = [(node.state / name).stat().st_ino for name in ("volume.img", "volume.meta")]
+    for allocated, is_damaged in ((32 * MIB, False), (80 * MIB, True)):
+        (node.state / "volume.identity").write_text("%d 0 %d 33554432 %d\n" % (*inodes, allocated))
+        node.act("attach", device="")
+        assert (node.state / "volume-damaged").exists() == is_damaged
+
+
+def test_a_deleted_store_stays_attached_until_it_is_discarded(node):
+    node.act("create", size=32 * MIB)
+    node.act("attach")
+    disk = (node.root.parent / "disk").resolve()
+    shutil.rmtree(node.state)
+    for action in ("check-standby", "attach"):
+        assert "haven-lost:%s/volume.img" % node.state in node.act(action)
+    assert (node.root.parent / "disk").resolve() == disk
+    node.act("discard")
+    node.act("attach", status=7)
+
+
+def test_automatic_growth_leaves_room_for_the_node(node):
+    node.act("create", size=16 * MIB)
+    node.act("attach")
+    size = int(re.search(r"haven-size:(\d+)", node.act("check-standby", wanted_size=1000 * MIB)).group(1))
+    disk = shutil.disk_usage(node.own)
+    assert size >= 48 * MIB and disk.free > disk.total / 4 + size / 12
+
+
 def test_the_recorded_layout_is_read(node):
     """The volume holds one path, and the switch of another was interrupted."""
     key, other = str(node.own).replace("/", ":"), node.own / "other"
