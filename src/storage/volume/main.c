@@ -105,6 +105,7 @@ static void check_as_primary(const struct volume *v)
 {
         bool has_store = check_store(v);
 
+        store_print_use(v);
         catalog_verify_mounts(v);
         health_check_host(v);
         health_check_filesystem(v);
@@ -126,6 +127,7 @@ static void check_as_standby(const struct volume *v)
         owners_compare(agent_get_parameter("VOLUME_PEER_OWNERS"));
         if (getenv("VOLUME_PEER_PATHS"))
                 catalog_follow(v, agent_get_parameter("VOLUME_PEER_PATHS"));
+        store_print_use(v);
         volume_print_fact("mountable", "1");
         health_check_host(v);
         if (has_store)

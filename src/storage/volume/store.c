@@ -89,6 +89,12 @@ void store_set_in_use(const struct volume *v, bool in_use)
                 remove_durably(PATH_FORMAT("%s/" VOLUME_IN_USE_FILE, v->state_dir));
 }
 
+void store_print_use(const struct volume *v)
+{
+        if (volume_has_entry(AT_FDCWD, PATH_FORMAT("%s/" VOLUME_IN_USE_FILE, v->state_dir)))
+                volume_print_fact("in-use", "1");
+}
+
 /* --- Files --- */
 
 bool store_is_file(const struct volume *v)
@@ -404,6 +410,7 @@ void store_attach(const struct volume *v)
                         exit(AGENT_NOT_RUNNING);
                 attach_parts(v);
         }
+        store_print_use(v);
         volume_print_fact("device", "/dev/drbd%u", reserve_minor(v));
         volume_print_fact("size", "%" PRIu64, store_read_size(v));
 }

@@ -73,6 +73,7 @@ uint64_t store_extend_filesystem(const struct volume *v, uint64_t peer_size);
 bool store_is_file(const struct volume *v);
 /* Records on this node whether the volume might hold a path. If so, the configuration must keep the volume. */
 void store_set_in_use(const struct volume *v, bool in_use);
+void store_print_use(const struct volume *v);
 
 /* --- damage.c --- */
 

@@ -27,7 +27,7 @@ static void on_checked(struct volume_resource *v, int status, const char *output
         v->own.size = volume_read_number(output, "size", v->own.size);
         v->own.device_size = volume_read_number(output, "device-size", 0);
         v->own.wanted_size = volume_read_number(output, "wanted", 0);
-        volume_read_lost_file(v, output);
+        volume_read_store_facts(v, output);
         (void)volume_read_fact(output, "owners", v->own.owners, sizeof(v->own.owners));
         v->is_mountable = volume_read_number(output, "mountable", v->own.is_mounted);
         if (status == AGENT_NOT_RUNNING)

@@ -133,8 +133,11 @@ void volume_update_view(struct volume_resource *v)
         if (is->data == DATA_REPLICA_EMPTY)
                 classify_empty_store(v);
         v->is_measured &= v->own.content != CONTENT_PRESENT;
-        /* An equal copy of a volume that does not have the files yet must not become synchronous. */
-        if (!(v->instructions.sync_set >> v->peer_node & 1) &&
-            (!v->own.is_mounted || (v->own.incoming > 0 && !v->own.paths[0])))
+        /* An equal copy of a volume that does not have the files yet must not become synchronous. A volume that has
+         * them needs no mount for that, so that the other node can take the group back if this one cannot start. */
+        bool has_files = v->own.is_mounted
+                                 ? v->own.incoming == 0 || v->own.paths[0]
+                                 : v->is_in_use && v->instructions.initial_data == INITIAL_DATA_MARKED;
+        if (!(v->instructions.sync_set >> v->peer_node & 1) && !has_files)
                 is->complete = 0;
 }

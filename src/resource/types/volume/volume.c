@@ -104,8 +104,9 @@ static void instruct_drbd(struct volume_resource *v)
 /* --- The backing store --- */
 
 /* A primary with a lost store gives the group to a replica that has an intact one. */
-void volume_read_lost_file(struct volume_resource *v, const char *output)
+void volume_read_store_facts(struct volume_resource *v, const char *output)
 {
+        v->is_in_use = volume_read_number(output, "in-use", 0);
         v->lost_file[0] = '\0';
         bool is_lost = volume_read_fact(output, "lost", v->lost_file, sizeof(v->lost_file));
         if (is_lost != v->r.less_preferred)
@@ -125,7 +126,7 @@ static void on_attached(struct volume_resource *v, int status, const char *outpu
             (!v->drbd && create_parts(v, device) != 0))
                 return;
         v->own.size = volume_read_number(output, "size", 0);
-        volume_read_lost_file(v, output);
+        volume_read_store_facts(v, output);
         instruct_drbd(v);
         /* Otherwise the first command to haven-data could demote a primary that this haven-core is adopting. */
         if (resource_should_be_primary(&v->r))

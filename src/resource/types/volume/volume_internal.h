@@ -70,6 +70,7 @@ struct volume_resource {
         /* The paths in `r.config` are those of the group's compose projects, which might not be known yet. */
         bool follows_projects, awaits_projects;
         bool lacks_store, is_measured;
+        bool is_in_use;                    /* This node had the file VOLUME_IN_USE_FILE at the last check. */
         char lost_file[PROBLEM_TEXT_SIZE]; /* A backing file that is in use although it was deleted, or "". */
         uint64_t needed_size;              /* What the last copy into the volume has lacked room for, or 0. */
         bool has_placeholders;             /* The measurement has found a path that a volume has held. */
@@ -95,8 +96,8 @@ static inline void volume_wake(struct volume_resource *v)
 
 /* --- volume.c --- */
 
-/* Notes from the output of an action whether the backing store is lost. */
-void volume_read_lost_file(struct volume_resource *v, const char *output);
+/* Notes from the output of an action whether the backing store is lost, and whether it is in use. */
+void volume_read_store_facts(struct volume_resource *v, const char *output);
 
 /* --- job.c --- */
 
