@@ -40,6 +40,12 @@ section: a database server on a volume is a *service*. _NAME_ must be unique on 
 	store is a preallocated file, whose file system must support direct I/O. Only a logical volume can keep diverged data in a snapshot. A
 	backing store that exists stays where it is. Default: none.
 
+*accept-unencrypted* = *yes*|*no*
+	Whether data of an encrypted disk may move to an unencrypted one; see *PROTECTION*. Default: no.
+
+*accept-no-quotas* = *yes*|*no*
+	Whether a path may move into the volume although its file system enforces quotas. A volume has none. Default: no.
+
 *port* = _NUMBER_
 	The TCP port for replication. Range: 1 to 65535. Default: a port from 7800 to 7899 that depends on _NAME_.
 
@@ -71,6 +77,19 @@ If the files do not fit, or a process outside the group writes to them, the serv
 
 Each node then moves its own directory to *.*_BASENAME_*.haven/original-*_TIME_ in the parent directory, where only root can reach it. haven
 never deletes these originals.
+
+# PROTECTION
+
+A path keeps the mount options *nosuid*, *nodev*, *noexec* and *nosymfollow* that it had when it was added, on both nodes. To change them,
+remove the path from the volume, change the options of its disk, and add the path again.
+
+A path that has encrypted files moves into the volume only if the backing stores of both nodes are encrypted. A path leaves an encrypted
+backing store only for an encrypted disk, and a lost backing store is created again only on an encrypted disk if the other node's is
+encrypted. haven recognizes dm-crypt, also below LVM and RAID, and fscrypt. A path whose file system enforces quotas of users, groups or
+projects is not moved either.
+
+In these cases, the data stays where it is, and *volume-failing* names the setting that accepts the loss. *haven check* and *haven setup*
+examine the local node in advance.
 
 # THE STANDBY
 

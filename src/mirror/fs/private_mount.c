@@ -3,7 +3,7 @@
 #include "mirror/fs/private_mount.h"
 
 #include "base/cleanup.h"
-#include "mirror/fs/mount_api.h"
+#include "base/compat/mount_api.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,13 +1,13 @@
 /* Covers a replica's tree with a read-only bind mount, and finds processes that can still write to it. */
 #include "mirror/fs/write_protect.h"
 
+#include "base/compat/mount_api.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/system/proc.h"
 #include "base/text.h"
-#include "mirror/fs/mount_api.h"
 #include "mirror/scan/pattern.h"
 
 #include <dirent.h>

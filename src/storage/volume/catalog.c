@@ -3,12 +3,14 @@
  * The directories at the root of the volume's file system are its catalog. KEY is a path with colons for its slashes.
  *
  *     paths/KEY           the data of a path that the volume holds
+ *     paths/optionsKEY    a symbolic link whose text is the path's mount options
  *     incoming/KEY/NODE   an incomplete copy of a path whose data is still on the own disk of NODE
  *     trash/              directories that are being deleted
  *
  * Only the catalog decides where the data of a path is, and one rename() changes that on both nodes. */
 #include "base/cleanup.h"
 #include "base/clock.h"
+#include "base/compat/mount_api.h"
 #include "base/directory.h"
 #include "base/file.h"
 #include "base/parse.h"
@@ -19,6 +21,7 @@
 #include "storage/volume/copy.h"
 #include "storage/volume/local_path.h"
 #include "storage/volume/metadata.h"
+#include "storage/volume/protection.h"
 #include "storage/volume/users.h"
 #include "storage/volume/volume.h"
 
@@ -28,7 +31,6 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/file.h>
-#include <sys/mount.h>
 #include <unistd.h>
 
 #define PASSES_MAX    5
@@ -41,6 +43,7 @@ struct catalog {
 
 #define KEY(path)         replace_character((char[NAME_MAX + 1]){0}, path, '/', ':')
 #define MANIFEST(c, path) PATH_FORMAT("%s/manifest%s", (c)->volume->run_dir, KEY(path))
+#define OPTIONS(path)     PATH_FORMAT("options%s", KEY(path))
 #define OWN_COPY(c, path) PATH_FORMAT("%s/%s", KEY(path), (c)->volume->node)
 
 static char *replace_character(char to[static NAME_MAX + 1], const char *text, char old, char new)
@@ -200,13 +203,28 @@ static void mount_path(const struct catalog *c, struct local_path *p)
         local_path_retire(p);
         auto_close int data = open_directory(c->paths, KEY(p->path));
         auto_close int placeholder = local_path_open_directory(p);
+        auto_close int tree = open_tree(data, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+        volume_require(tree != -1, "mount %s", p->path);
+        /* A later change of the options would not reach other mount namespaces. */
+        protection_apply_options(p, c->paths, OPTIONS(p->path), tree);
         for (size_t i = 0; i < count; i++) {
                 agent_log_event("killing %s, which uses this node's own %s instead of the volume",
                                 users_describe(users[i]), p->path);
                 (void)kill(users[i], SIGKILL);
         }
-        volume_require(mount(DESCRIPTOR_PATH(data), DESCRIPTOR_PATH(placeholder), NULL, MS_BIND, NULL) == 0,
-                       "mount %s", p->path);
+        volume_require(
+                move_mount(tree, "", placeholder, "", MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH) == 0,
+                "mount %s", p->path);
+}
+
+/* An earlier release has mounted the path without its options. */
+static void restrict_mounted_path(const struct catalog *c, const char *path)
+{
+        if (volume_has_entry(c->paths, OPTIONS(path)))
+                return;
+        auto_local_path p = local_path_open(path);
+        auto_close int mounted = local_path_open_directory(&p);
+        protection_apply_options(&p, c->paths, OPTIONS(path), mounted);
 }
 
 void catalog_verify_mounts(const struct volume *v)
@@ -287,8 +305,10 @@ void catalog_mount(const struct volume *v)
                 (void)unlink(MANIFEST(&c, path));
                 used += text_format(hashes + used, sizeof(hashes) - used, "%08" PRIx32 " ", text_hash(path));
                 outgoing += !text_is_listed(path, v->paths);
-                if (is_mounted(&c, path))
+                if (is_mounted(&c, path)) {
+                        restrict_mounted_path(&c, path);
                         continue;
+                }
                 if (agent_get_parameter("VOLUME_SERVICES_RUN")[0])
                         agent_fail(AGENT_NOT_RUNNING, "%s is not mounted from the volume", path);
                 auto_local_path p = local_path_open(path);
@@ -370,6 +390,7 @@ static void copy_in(const struct catalog *c, struct local_path *p)
         auto_close int to = open_directory(c->incoming, OWN_COPY(c, p->path));
 
         refuse_other_mounts(p->path, false);
+        protection_require_for_adding(c->volume, p->path);
         copy_while_in_use(c, p->path, from, to);
         /* A reload that removes the volume must be refused well before the switch begins. */
         store_set_in_use(c->volume, true);
@@ -378,6 +399,7 @@ static void copy_in(const struct catalog *c, struct local_path *p)
 static void copy_out(const struct catalog *c, struct local_path *p)
 {
         refuse_other_mounts(p->path, true);
+        protection_require_for_removing(c->volume, p);
         if (!local_path_has_side_entry(p, SIDE_RETURNING))
                 (void)unlink(MANIFEST(c, p->path));
         auto_close int from = open_directory(c->paths, KEY(p->path));
@@ -397,7 +419,8 @@ static void switch_in(const struct catalog *c, struct local_path *p)
         auto_close int from = local_path_open_side_entry(p, SIDE_SWITCHING);
         auto_close int to = open_directory(c->incoming, OWN_COPY(c, p->path));
         copy_tree(&(struct copy_request){from, to, p->path, MANIFEST(c, p->path), true});
-        volume_require(renameat(c->incoming, OWN_COPY(c, p->path), c->paths, KEY(p->path)) == 0 &&
+        volume_require(protection_record_options(p, c->paths, OPTIONS(p->path)) &&
+                               renameat(c->incoming, OWN_COPY(c, p->path), c->paths, KEY(p->path)) == 0 &&
                                fsync(c->paths) == 0,
                        "add %s to the volume", p->path);
         agent_log_event("%s is now in the volume", p->path);
@@ -417,6 +440,7 @@ static void switch_out(const struct catalog *c, struct local_path *p)
         copy_tree(&(struct copy_request){from, to, p->path, MANIFEST(c, p->path), true});
         local_path_install_copy(p);
         move_to_trash(c, c->paths, p->path);
+        (void)unlinkat(c->paths, OPTIONS(p->path), 0);
         agent_log_event("%s has left the volume, and is now only on %s", p->path, c->volume->node);
 }
 

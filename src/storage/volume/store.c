@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "resource/types/volume/settings.h"
 #include "storage/volume/metadata.h"
+#include "storage/volume/protection.h"
 #include "storage/volume/volume.h"
 
 #include <endian.h>
@@ -413,6 +414,7 @@ void store_attach(const struct volume *v)
         store_print_use(v);
         volume_print_fact("device", "/dev/drbd%u", reserve_minor(v));
         volume_print_fact("size", "%" PRIu64, store_read_size(v));
+        protection_print_encryption(v);
 }
 
 void store_detach(const struct volume *v)
@@ -455,6 +457,7 @@ void store_create(const struct volume *v)
 {
         if (store_exists(v))
                 return;
+        protection_require_for_store(v);
         create_state_directory(v);
         if (find_volume_group(v)[0])
                 create_logical_volumes(v);

@@ -69,6 +69,10 @@ static char **build_environment(const struct volume_resource *v)
                                   v->own.incoming > 0 ? v->needed_size : 0);
         }
         variable_list_add(&list, "VOLUME_PEER_SIZE=%" PRIu64, v->view.status.answers ? v->peer.size : 0);
+        variable_list_add(&list, "VOLUME_PEER_ENCRYPTION=%u", v->peer.encryption);
+        variable_list_add(&list, "VOLUME_PEER_HAS_DATA=%s", v->peer.content == CONTENT_PRESENT ? "1" : "");
+        variable_list_add(&list, "VOLUME_ACCEPTS_UNENCRYPTED=%s", s->accepts_unencrypted ? "1" : "");
+        variable_list_add(&list, "VOLUME_ACCEPTS_NO_QUOTAS=%s", s->accepts_no_quotas ? "1" : "");
         if (r->state != RESOURCE_STARTING && r->pause != RESOURCE_PAUSE_IN_EFFECT)
                 variable_list_add(&list, "VOLUME_SERVICES_RUN=1");
         if (config_volume_follows_projects(resource_find_group(r)))

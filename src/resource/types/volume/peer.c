@@ -1,7 +1,7 @@
 /* What the two nodes of a volume agree on: its size, and whose files it starts from.
  *
  * Each node publishes the note "volume GROUP NAME NODE", whose value is
- * "INCARNATION RANK CONTENT DATA_BYTES SIZE IS_MOUNTED INCOMING|PATHS|OWNERS|DEVICE_SIZE WANTED_SIZE".
+ * "INCARNATION RANK CONTENT DATA_BYTES SIZE IS_MOUNTED INCOMING ENCRYPTION|PATHS|OWNERS|DEVICE_SIZE WANTED_SIZE".
  * Later releases may add numbers and parts. */
 #include "resource/types/volume/volume_internal.h"
 
@@ -30,8 +30,8 @@ struct volume_facts volume_parse_note(const char *note, uint32_t incarnation)
         uint32_t writer;
 
         if (!owners ||
-            sscanf(note, "%" SCNu32 " %u %u %" SCNu64 " %" SCNu64 " %u %u", &writer, &f.rank, &f.content,
-                   &f.data_bytes, &f.size, &f.is_mounted, &f.incoming) != 7 ||
+            sscanf(note, "%" SCNu32 " %u %u %" SCNu64 " %" SCNu64 " %u %u %u", &writer, &f.rank, &f.content,
+                   &f.data_bytes, &f.size, &f.is_mounted, &f.incoming, &f.encryption) < 7 ||
             writer != incarnation)
                 return (struct volume_facts){0};
         text_format(f.paths, sizeof(f.paths), "%.*s", (int)(owners - paths - 1), paths + 1);
@@ -48,9 +48,10 @@ static void publish_facts(const struct volume_resource *v)
         char name[NOTE_NAME_SIZE], note[NOTE_SIZE];
 
         text_format(note, sizeof(note),
-                    "%" PRIu32 " %u %u %" PRIu64 " %" PRIu64 " %u %u|%s|%s|%" PRIu64 " %" PRIu64,
+                    "%" PRIu32 " %u %u %" PRIu64 " %" PRIu64 " %u %u %u|%s|%s|%" PRIu64 " %" PRIu64,
                     s->notes->incarnation(s->user, s->self), f->rank, f->content, f->data_bytes, f->size,
-                    f->is_mounted, f->incoming, f->paths, f->owners, f->device_size, f->wanted_size);
+                    f->is_mounted, f->incoming, f->encryption, f->paths, f->owners, f->device_size,
+                    f->wanted_size);
         const char *published = s->notes->get(s->user, format_note_name(&v->r, s->self, name));
         if (!published || strcmp(published, note) != 0)
                 (void)s->notes->put(s->user, name, note);

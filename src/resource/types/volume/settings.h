@@ -22,13 +22,16 @@
 #define VOLUME_HOLD_FILE "volume.hold"
 #define VOLUME_MIRROR_ADVICE                                                                                 \
         "use a mirror, which can lose the last 5 s of acknowledged writes and skips databases"
+#define VOLUME_ENCRYPTION_ADVICE "encrypt that disk, or set 'accept-unencrypted = yes' for the volume"
+#define VOLUME_QUOTA_REFUSAL                                                                                 \
+        "the disk of %s enforces quotas, but a volume has none; use a mirror, or set 'accept-no-quotas = yes' for the volume"
 
 struct volume_settings {
         char **paths;
         int64_t size; /* 0 if haven chooses it. */
         char volume_group[VOLUME_GROUP_SIZE];
         int port, link;
-        bool is_emptied;
+        bool is_emptied, accepts_unencrypted, accepts_no_quotas;
 };
 static_assert(sizeof(struct volume_settings) <= RESOURCE_PRIVATE_SIZE, "the settings must fit in a resource");
 

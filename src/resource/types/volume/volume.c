@@ -126,6 +126,7 @@ static void on_attached(struct volume_resource *v, int status, const char *outpu
             (!v->drbd && create_parts(v, device) != 0))
                 return;
         v->own.size = volume_read_number(output, "size", 0);
+        v->own.encryption = volume_read_number(output, "encryption", 0);
         volume_read_store_facts(v, output);
         instruct_drbd(v);
         /* Otherwise the first command to haven-data could demote a primary that this haven-core is adopting. */

@@ -37,6 +37,7 @@ struct volume_facts {
         unsigned rank, content;
         uint64_t data_bytes; /* What the paths occupy on the node's own disks; valid with a rank. */
         uint64_t size;       /* The size of the backing store; 0 until it is attached. */
+        unsigned encryption; /* enum encryption, of the backing store */
         unsigned is_mounted; /* The node is the primary, and the following members are valid. */
         unsigned incoming;   /* The number of paths that are still on the node's own disks. */
         char paths[VOLUME_HASHES_SIZE];

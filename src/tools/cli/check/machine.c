@@ -414,7 +414,8 @@ static void check_resource_on_node(const struct config_node *n, const struct con
         const struct ip *own = config_node_local_ip(n);
         char text[IP_TEXT_SIZE], obstacle[OBSTACLE_TEXT_SIZE];
 
-        if (cli_find_missing_device(n, g, r, own && cli_is_local_address(own), obstacle))
+        if (cli_find_missing_device(n, g, r, own && cli_is_local_address(own), obstacle) ||
+            cli_find_lost_protection(r, obstacle))
                 fprintf(stderr, "on this machine: group %s: %s %s: %s\n", g->name, kind, r->name, obstacle);
         if (r->kind == RESOURCE_ADDRESS)
                 cli_check_source_address(n, g, r);

@@ -28,6 +28,9 @@ void cli_check_source_address(const struct config_node *n, const struct config_g
                               const struct config_resource *r);
 /* The part of cli_find_missing_device() for a volume. */
 bool cli_find_volume_obstacle(const struct config_resource *r, char text[static OBSTACLE_TEXT_SIZE]);
+/* Looks for a path that a volume would refuse, because the path would lose its encryption or its quotas. Finds nothing for
+ * another type of resource, or without root's privileges. */
+bool cli_find_lost_protection(const struct config_resource *r, char text[static OBSTACLE_TEXT_SIZE]);
 /* These two functions need neither a configuration nor DRBD's tools. */
 bool cli_kernel_supports_volumes(void);
 bool cli_can_move_into_volume(const char *path);

@@ -1,15 +1,19 @@
 /* Finds out whether a volume can work on this machine (obstacles.h). */
 #include "base/child/run.h"
 #include "base/path.h"
+#include "base/system/disk_protection.h"
 #include "base/system/mount_visibility.h"
 #include "base/text.h"
 #include "resource/types/volume/settings.h"
+#include "state/paths.h"
+#include "storage/volume/metadata.h"
 #include "tools/cli/check/obstacles.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #define TOOL_TIMEOUT span_s(10)
@@ -99,6 +103,42 @@ bool cli_find_volume_obstacle(const struct config_resource *r, char text[static 
                 found = find_unusable_path(&t, *path, text);
         mount_table_free(&t);
         return found;
+}
+
+static bool is_in_volume(const char *path)
+{
+        struct stat st;
+
+        return (stat(path, &st) == 0 && major(st.st_dev) == DRBD_MAJOR) ||
+               getxattr(path, PLACEHOLDER_ATTRIBUTE, NULL, 0) != -1;
+}
+
+static bool would_lose_protection(const struct volume_settings *s, const char *path,
+                                  char text[static OBSTACLE_TEXT_SIZE])
+{
+        char directory[PATH_MAX] = "";
+
+        (void)path_database_state_dir(PATH_STATE_DEFAULT, directory);
+        if (!s->accepts_no_quotas && quotas_are_enforced(path))
+                text_format(text, OBSTACLE_TEXT_SIZE, VOLUME_QUOTA_REFUSAL, path);
+        else if (!s->accepts_unencrypted && encryption_is_used_in(path) &&
+                 (s->volume_group[0] ? encryption_of_volume_group(s->volume_group)
+                                     : encryption_of_directory(directory)) != ENCRYPTION_FULL)
+                text_format(
+                        text, OBSTACLE_TEXT_SIZE,
+                        "%s is encrypted, but the backing store in %s would not be; " VOLUME_ENCRYPTION_ADVICE,
+                        path, s->volume_group[0] ? s->volume_group : directory);
+        else
+                return false;
+        return true;
+}
+
+bool cli_find_lost_protection(const struct config_resource *r, char text[static OBSTACLE_TEXT_SIZE])
+{
+        for (char *const *path = config_volume_paths(r); *path && geteuid() == 0; path++)
+                if (!is_in_volume(*path) && would_lose_protection(config_as_volume(r), *path, text))
+                        return true;
+        return false;
 }
 
 bool cli_kernel_supports_volumes(void)

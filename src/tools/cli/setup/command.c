@@ -86,6 +86,21 @@ static void print_consequences(const struct handover *h)
                        ip_format(&h->plan->node[h->self].address[0], own), peer);
 }
 
+static bool keeps_protection(const struct config *c)
+{
+        char text[OBSTACLE_TEXT_SIZE];
+
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                        if (cli_find_lost_protection(r, text)) {
+                                cli_fail("volume %s: %s", r->name, text);
+                                cli_fail(
+                                        "nothing was changed; save the configuration with --print, edit it, and give the file with --config");
+                                return false;
+                        }
+        return true;
+}
+
 static bool agree_on_plan(const struct arguments *a)
 {
         bool is_given = a->given[OPTION_CONFIG];
@@ -99,7 +114,7 @@ static bool agree_on_plan(const struct arguments *a)
                 text ? config_parse(text, is_given ? a->value[OPTION_CONFIG] : "the proposal",
                                     config_error_to_stderr, NULL)
                      : NULL;
-        if (!c || !find_nodes(a, c, &h) || !network_check_new_addresses(c, h.self))
+        if (!c || !find_nodes(a, c, &h) || !keeps_protection(c) || !network_check_new_addresses(c, h.self))
                 return false;
         cli_check_databases(c, h.self);
         print_consequences(&h);

@@ -325,6 +325,8 @@ static void test_note_of_a_volume_is_read(void **state)
         const struct volume_facts growing =
                 volume_parse_note("7 0 2 0 50331648 1 0|5d0a6c1e ||50331648 83886080", 7);
         assert_true(f.device_size == 0 && growing.device_size == 48 << 20 && growing.wanted_size == 80 << 20);
+        assert_int_equal(f.encryption, 0);
+        assert_int_equal(volume_parse_note("7 4 2 8192 50331648 1 1 3|5d0a6c1e |", 7).encryption, 3);
 }
 
 static void test_record_of_a_compose_project_is_read(void **state)

@@ -25,7 +25,9 @@ EXT4_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 # Besides the usual entries, user 1234 may read.
 ACL = struct.pack("<I" + "HHi" * 5, 2, 1, 7, -1, 2, 4, 1234, 4, 5, -1, 16, 5, -1, 32, 0, -1)
 CAPABILITY = struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0)
-DURABLE_CALLS = "renameat,renameat2,fsync,syncfs,mount,umount2"
+FS_IOC_SET_ENCRYPTION_POLICY, FS_IOC_ADD_ENCRYPTION_KEY = 0x800C6613, 0xC0506617
+LUKS, PLAIN, ENCRYPTED = "CRYPT-LUKS2-0123-data", 1, 3
+DURABLE_CALLS = "renameat,renameat2,fsync,syncfs,symlinkat,mount,move_mount,umount2"
 
 
 def run(*words):
@@ -402,6 +404,114 @@ def test_automatic_growth_leaves_room_for_the_node(node):
     assert size >= 48 * MIB and disk.free > disk.total / 4 + size / 12
 
 
+def list_restrictions(path):
+    return set(run("findmnt", "-no", "VFS-OPTIONS", "--mountpoint", path).split(",")) - {"rw", "relatime"}
+
+
+def test_a_path_keeps_its_mount_options_on_a_node_that_lacks_them(node):
+    options = {"nosuid", "nodev", "noexec", "nosymfollow"}
+    run("mount", "-o", "remount,bind," + ",".join(options), node.own)
+    shutil.copy("/bin/true", node.path)
+    node.configure(node.path)
+    assert list_restrictions(node.path) == options
+    node.power_cut()
+    node.act("mount", node.path, node="beta")
+    assert list_restrictions(node.path) == options and list_restrictions(node.own) == set()
+    with pytest.raises(PermissionError):
+        run(node.path / "true")
+    node.configure()
+    node.configure(node.path)
+    assert list_restrictions(node.path) == set()
+
+
+def test_the_recorded_mount_options_are_read(node):
+    """An earlier release has added and mounted `other`, and so has recorded no options."""
+    key, other = str(node.own).replace("/", ":"), node.own / "other"
+    for directory in (node.root / ("paths/%s:app" % key), node.root / ("paths/%s:other" % key), other):
+        directory.mkdir(parents=True)
+    (node.root / ("paths/options%s:app" % key)).symlink_to("rw,nosuid,noexec")
+    run("mount", "--bind", node.root / ("paths/%s:other" % key), other)
+    run("mount", "-o", "remount,bind,nodev", node.own)
+    node.act("mount", node.path, other)
+    assert (list_restrictions(node.path), list_restrictions(other)) == ({"nosuid", "noexec"}, {"nodev"})
+
+
+@contextlib.contextmanager
+def stacked_on(node, device, *uuids):
+    """Makes sysfs show device-mapper devices below `device`, because the kernel might lack dm-crypt."""
+    fake = node.directory / ("sysfs-" + os.path.basename(device))
+    for i, uuid in enumerate(uuids):
+        (fake / ("slaves/dm-%d/dm" % i)).mkdir(parents=True, exist_ok=True)
+        (fake / ("slaves/dm-%d/dm/uuid" % i)).write_text(uuid + "\n")
+    point = "/sys/block/" + os.path.basename(device)
+    run("mount", "--bind", fake, point)
+    try:
+        yield
+    finally:
+        run("umount", point)
+        shutil.rmtree(fake)
+
+
+def assert_refused(node, reason, **settings):
+    node.act("mount", node.path)
+    assert reason in node.act("copy", node.path, status=1, **settings)
+    assert not [path for path in node.root.rglob("*") if path.is_file()]
+
+
+def test_encrypted_data_moves_to_a_plain_disk_only_if_that_is_accepted(node):
+    (node.path / "file").write_text("data")
+    (node.root.parent / "disk").symlink_to(node.devices[1])
+    with stacked_on(node, node.devices[0], LUKS, "LVM-plain"):
+        assert_refused(node, "the backing store on alpha is not", peer_encryption=ENCRYPTED)
+        for uuids in (["CRYPT-INTEGRITY-1"], [LUKS, "LVM-plain"]):
+            with stacked_on(node, node.devices[1], *uuids):
+                assert_refused(node, "the backing store on alpha is not", peer_encryption=ENCRYPTED)
+        with stacked_on(node, node.devices[1], LUKS):
+            assert_refused(node, "the backing store on the other node is not", peer_encryption=PLAIN)
+            assert_refused(node, "waits until the other node reports")
+            node.act("copy", node.path, peer_encryption=ENCRYPTED)
+        node.act("copy", node.path, accepts_unencrypted=1)
+    node.finish(node.path)
+    with stacked_on(node, node.devices[1], LUKS):
+        assert "the own disk of %s on alpha is not" % node.path in node.act("copy", status=1)
+        assert not list(node.own.rglob("returning"))
+        node.act("copy", accepts_unencrypted=1)
+
+
+def test_a_replica_of_encrypted_data_is_not_created_on_a_plain_disk(node):
+    settings = {"size": 32 * MIB, "peer_encryption": ENCRYPTED, "peer_has_data": 1}
+    assert "accept-unencrypted" in node.act("create", status=1, **settings) and os.listdir(node.state) == []
+    with stacked_on(node, node.devices[0], LUKS):
+        node.act("create", **settings)
+        assert "haven-encryption:%d\n" % ENCRYPTED in node.act("attach")
+
+
+def test_a_directory_with_fscrypt_below_the_path_is_found(node):
+    node.unmount()
+    run("tune2fs", "-O", "encrypt", node.devices[0])
+    node.boot()
+    (node.path / "private").mkdir()
+    fd = os.open(node.path / "private", os.O_RDONLY)
+    try:
+        key = bytearray(struct.pack("<I36xI36x", 2, 64) + os.urandom(64))
+        fcntl.ioctl(fd, FS_IOC_ADD_ENCRYPTION_KEY, key)
+        fcntl.ioctl(fd, FS_IOC_SET_ENCRYPTION_POLICY, struct.pack("<4B4x", 2, 1, 4, 0) + key[8:24])
+    except OSError as error:
+        pytest.skip("the kernel lacks fscrypt: %s" % error)
+    finally:
+        os.close(fd)
+    (node.path / "private/file").write_text("data")
+    assert_refused(node, "is encrypted, but", peer_encryption=PLAIN)
+
+
+def test_quotas_are_lost_only_if_that_is_accepted(node):
+    """strace reports enforced quotas of users, because the kernel might lack the format of their files."""
+    (node.path / "file").write_text("data")
+    enforcing = traced("quotactl_fd", "-e", "inject=quotactl_fd:retval=0:poke_exit=@arg4=01000300")
+    assert_refused(node, "enforces quotas", prefix=enforcing)
+    node.act("copy", node.path, prefix=enforcing, accepts_no_quotas=1)
+
+
 def test_the_recorded_layout_is_read(node):
     """The volume holds one path, and the switch of another was interrupted."""
     key, other = str(node.own).replace("/", ":"), node.own / "other"
@@ -412,7 +522,7 @@ def test_the_recorded_layout_is_read(node):
     os.setxattr(other, "trusted.haven.placeholder", b"1")
     (node.state.parent / ".drbd-minors/507").symlink_to("v")
     run("truncate", "-s", "2M", node.state / "volume.img", node.state / "volume.meta")
-    assert node.act("attach") == "haven-device:/dev/drbd507\nhaven-size:2097152\n"
+    assert node.act("attach") == "haven-device:/dev/drbd507\nhaven-size:2097152\nhaven-encryption:1\n"
     assert re.fullmatch("haven-incoming:1\nhaven-outgoing:0\nhaven-paths:[0-9a-f]{8} \n", node.act("mount", node.path, other))
     assert os.listdir(node.path) == ["held"] and os.listdir(other) == ["whole"]
 
