@@ -441,6 +441,9 @@ A package that stops the unit has as long to start it. haven enables the unit me
 If the package leaves the unit stopped, haven starts it as soon as dpkg has configured the unit's own package, and otherwise 5s after the
 package manager has exited. Starts by haven do not count toward the unit's StartLimitBurst=.
 
+Before haven stops a unit, it stops the socket, path and timer units that trigger the unit, even if the group does not list them. They start
+again with the unit. List a socket before its service, so that the socket starts on every node.
+
 A unit has stopped when its processes are gone. If some remain after systemd's stop, as with an init script or KillMode=process, haven sends
 them SIGTERM after 1s, and kills them after *stop-timeout*. A restart on the same node spares those of KillMode=process, such as the jobs of
 cron, unless the unit is hung or fails again within twice its *start-timeout*.

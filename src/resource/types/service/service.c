@@ -256,7 +256,8 @@ static void reset_operation_state(struct service_resource *s)
         unit_processes_cancel(&s->processes);
         s->r.has_spared_processes = false;
         s->command_sent = s->stopped_externally = s->external_job_seen = false;
-        s->awaits_next_run = false;
+        s->awaits_next_run = s->triggers_stopping = false;
+        systemd_unit_take_back_trigger(s->unit);
         s->r.external_restart_end = INSTANT_LONG_AGO;
         s->stop_error[0] = '\0';
         service_mark_stable(s);
@@ -431,6 +432,10 @@ static void handle_unit_state_while_stopping(struct service_resource *s,
         struct resource *r = &s->r;
         bool stop_has_ended = s->last_command == SYSTEMD_STOP && s->command_answered && !state->job[0];
 
+        if (state->has_triggers && !s->triggers_stopping) {
+                systemd_unit_stop_triggers(s->unit);
+                return;
+        }
         if (is_unit_down(state) && !s->processes.exist && unit_processes_undo_start(s))
                 return;
         if (s->stuck)
@@ -576,6 +581,8 @@ static void on_unit_state(void *user, const struct systemd_unit_state *state)
             s->last_command == SYSTEMD_STOP)
                 resource_report_kill(r, NULL, "it did not stop within the TimeoutStopSec= of its unit");
         s->timed_out = state->timed_out;
+        if (r->state == RESOURCE_STARTED && state->awaits_service)
+                return;
         if (should_run && !is_unit_up(state) && yield_to_shutdown(s))
                 return;
         if (should_run && s->frozen) {
@@ -632,6 +639,14 @@ static void on_command_accepted(void *user, enum systemd_command what, const cha
         if (what == SYSTEMD_STOP)
                 systemd_unit_hasten_stop(s->unit);
         loop_timer_set(s->retry_timer, STATE_POLL_INTERVAL);
+}
+
+static void on_triggers_stopping(void *user)
+{
+        struct service_resource *s = user;
+
+        s->triggers_stopping = true;
+        query_unit_state(s);
 }
 
 static void on_command_failed(void *user, enum systemd_command what, enum systemd_error error,
@@ -743,6 +758,7 @@ static const struct systemd_unit_callbacks unit_callbacks = {
         .on_load_failed = service_resource_on_load_failed,
         .on_state = on_unit_state,
         .on_command_accepted = on_command_accepted,
+        .on_triggers_stopping = on_triggers_stopping,
         .on_auto_restart = service_on_auto_restart,
         .on_changed = on_unit_changed,
         .on_job_finished = on_job_finished,

@@ -23,8 +23,9 @@ struct service_resource {
         struct loop_timer *retry_timer; /* Repeats the pending state query or command to systemd. */
         /* The last command that was sent to systemd during the current start or stop. */
         enum systemd_command last_command;
-        bool command_sent;       /* `last_command` is valid. */
-        bool command_answered;   /* systemd has responded to `last_command`. */
+        bool command_sent;     /* `last_command` is valid. */
+        bool command_answered; /* systemd has responded to `last_command`. */
+        bool triggers_stopping; /* The current stop has dealt with the units that could start this one again. */
         char job[JOB_PATH_SIZE]; /* The path of systemd's job for `last_command`; "" if unknown. */
         char stop_error[160];    /* systemd's reason for refusing the stop, or "". */
         /* Since when the systemd unit of a started resource has been down or unstable; 0 if it is healthy. */

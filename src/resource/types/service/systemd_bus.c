@@ -34,6 +34,8 @@
         (b)->lib.sd_bus_call_method_async((b)->bus, slot, SYSTEMD_BUS_NAME, MANAGER_PATH, MANAGER_INTERFACE, \
                                           __VA_ARGS__)
 
+#define TRIGGER_LIST_SIZE 4096
+
 struct systemd_bus {
         uv_loop_t *loop;
         struct libsystemd lib;
@@ -59,14 +61,18 @@ struct systemd_unit {
         const struct systemd_unit_callbacks *events;
         void *user;
         sd_bus_slot *property_match;
-        /* A query of the state consists of five requests, which systemd answers in this order. The first four
+        /* A query of the state consists of six requests, which systemd answers in this order. The first five
          * replies are collected in `state`. */
-        sd_bus_slot *freezer_query, *timestamp_query, *result_query, *cgroup_query, *state_query;
+        sd_bus_slot *freezer_query, *timestamp_query, *result_query, *cgroup_query, *triggers_query,
+                *state_query;
         struct systemd_unit_state state;
         bool query_again; /* Another query was requested while one was in progress. */
         bool has_succeeded,
                 awaits_restart; /* From the latest Result, and from the last signal with a SubState. */
-        sd_bus_slot *load_query, *dependents_query;
+        sd_bus_slot *load_query, *dependents_query, *active_triggers_query;
+        char triggers[TRIGGER_LIST_SIZE],
+                stopped_triggers[TRIGGER_LIST_SIZE]; /* Each name ends with a space. */
+        enum { TRIGGER_INDEPENDENT, TRIGGER_STOPPED, TRIGGER_RESTARTING } as_trigger;
         sd_bus_slot *call;
         enum systemd_command command; /* The command whose reply is awaited through the slot `call`. */
         /* `id` is the unit's primary name in systemd, and `path` its D-Bus object path. Both are NULL until
@@ -85,15 +91,13 @@ struct systemd_unit {
 
 static void release_slots(struct systemd_unit *u)
 {
-        u->property_match = u->b->lib.sd_bus_slot_unref(u->property_match);
-        u->freezer_query = u->b->lib.sd_bus_slot_unref(u->freezer_query);
-        u->timestamp_query = u->b->lib.sd_bus_slot_unref(u->timestamp_query);
-        u->result_query = u->b->lib.sd_bus_slot_unref(u->result_query);
-        u->cgroup_query = u->b->lib.sd_bus_slot_unref(u->cgroup_query);
-        u->state_query = u->b->lib.sd_bus_slot_unref(u->state_query);
-        u->load_query = u->b->lib.sd_bus_slot_unref(u->load_query);
-        u->dependents_query = u->b->lib.sd_bus_slot_unref(u->dependents_query);
-        u->call = u->b->lib.sd_bus_slot_unref(u->call);
+        sd_bus_slot **slots[] = {&u->property_match,        &u->freezer_query, &u->timestamp_query,
+                                 &u->result_query,          &u->cgroup_query,  &u->triggers_query,
+                                 &u->state_query,           &u->load_query,    &u->dependents_query,
+                                 &u->active_triggers_query, &u->call};
+
+        for (size_t i = 0; i < ARRAY_SIZE(slots); i++)
+                *slots[i] = u->b->lib.sd_bus_slot_unref(*slots[i]);
 }
 
 static void disconnect_bus(struct systemd_bus *b, int error)
@@ -403,6 +407,9 @@ void systemd_unit_free(struct systemd_unit *u)
         if (u->b->next == u)
                 u->b->next = u->next;
         LL_DELETE(u->b->units, u);
+        for (struct systemd_unit *other = u->b->units; other; other = other->next)
+                if (other->id && text_has_word(u->stopped_triggers, other->id))
+                        systemd_unit_take_back_trigger(other);
         free(u->id);
         free(u->path);
         free(u);
@@ -527,6 +534,27 @@ static int on_cgroup_reply(sd_bus_message *m, void *user, sd_bus_error *ret_erro
         return 0;
 }
 
+static void add_name(char list[static TRIGGER_LIST_SIZE], const char *name)
+{
+        if (!text_has_word(list, name) && strlen(list) + strlen(name) + 1 < TRIGGER_LIST_SIZE)
+                text_format(list + strlen(list), TRIGGER_LIST_SIZE - strlen(list), "%s ", name);
+}
+
+static int on_triggers_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const struct libsystemd *lib = &u->b->lib;
+        const char *name;
+
+        u->triggers[0] = '\0';
+        if (!lib->sd_bus_message_get_error(m) && lib->sd_bus_message_enter_container(m, 'v', "as") > 0 &&
+            lib->sd_bus_message_enter_container(m, 'a', "s") > 0)
+                while (lib->sd_bus_message_read(m, "s", &name) > 0)
+                        add_name(u->triggers, name);
+        u->state.has_triggers = u->triggers[0];
+        return 0;
+}
+
 static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct systemd_unit *u = user;
@@ -568,6 +596,9 @@ static int on_state_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error
         if (u->query_again)
                 systemd_unit_query_state(u);
         state.between_runs = u->has_succeeded && text_starts_with(state.sub, "auto-restart");
+        if (u->as_trigger == TRIGGER_RESTARTING && !state.job[0])
+                u->as_trigger = TRIGGER_INDEPENDENT;
+        state.awaits_service = u->as_trigger != TRIGGER_INDEPENDENT;
         u->events->on_state(u->user, &state);
         return 0;
 }
@@ -704,6 +735,8 @@ int systemd_unit_query_state(struct systemd_unit *u)
         if (r >= 0)
                 r = query_property(u, &u->cgroup_query, SERVICE_INTERFACE, "ControlGroup", on_cgroup_reply);
         if (r >= 0)
+                r = query_property(u, &u->triggers_query, UNIT_INTERFACE, "TriggeredBy", on_triggers_reply);
+        if (r >= 0)
                 r = CALL_MANAGER(b, &u->state_query, "ListUnitsByNames", on_state_reply, u, "as", 1, u->name);
         return handle_send_result(b, r);
 }
@@ -726,6 +759,78 @@ int systemd_unit_query_load_state(struct systemd_unit *u)
                 b, CALL_MANAGER(b, &u->load_query, "ListUnitsByNames", on_load_state, u, "as", 1, u->name));
 }
 
+/* ---- Triggers ---- */
+
+static struct systemd_unit *find_unit(const struct systemd_bus *b, const char *id)
+{
+        struct systemd_unit *u = b->units;
+
+        while (u && !(u->id && strcmp(u->id, id) == 0))
+                u = u->next;
+        return u;
+}
+
+static int on_active_triggers_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
+{
+        struct systemd_unit *u = user;
+        const struct libsystemd *lib = &u->b->lib;
+        enum systemd_error error;
+        const char *id, *text;
+
+        u->active_triggers_query = lib->sd_bus_slot_unref(u->active_triggers_query);
+        bool has_failed = parse_error_reply(u->b, m, &error, &text);
+        if (has_failed && error == SYSTEMD_ERROR_UNREACHABLE)
+                return 0;
+        bool has_list = !has_failed && lib->sd_bus_message_enter_container(m, 'a', "(ssssssouso)") > 0;
+        while (has_list && lib->sd_bus_message_read(m, "(ssssssouso)", &id, NULL, NULL, NULL, NULL, NULL,
+                                                    NULL, NULL, NULL, NULL) > 0) {
+                if (!text_has_word(u->triggers, id))
+                        continue;
+                struct systemd_unit *trigger = find_unit(u->b, id);
+                if (trigger)
+                        trigger->as_trigger = TRIGGER_STOPPED;
+                add_name(u->stopped_triggers, id);
+                CALL_MANAGER(u->b, NULL, "StopUnit", NULL, NULL, "ss", id, "replace");
+        }
+        u->events->on_triggers_stopping(u->user);
+        return 0;
+}
+
+void systemd_unit_stop_triggers(struct systemd_unit *u)
+{
+        if (u->b->bus && !u->active_triggers_query)
+                handle_send_result(u->b, CALL_MANAGER(u->b, &u->active_triggers_query, "ListUnitsByPatterns",
+                                                      on_active_triggers_reply, u, "asas", 2, "active",
+                                                      "activating", 3, "*.socket", "*.path", "*.timer"));
+}
+
+static void restore_triggers(struct systemd_unit *u)
+{
+        struct systemd_bus *b = u->b;
+
+        u->active_triggers_query = b->lib.sd_bus_slot_unref(u->active_triggers_query);
+        for (char *rest = u->stopped_triggers, *id; (id = strsep(&rest, " ")) && id[0];) {
+                struct systemd_unit *trigger = find_unit(b, id);
+                if (trigger && trigger->as_trigger != TRIGGER_STOPPED)
+                        continue;
+                handle_send_result(b, CALL_MANAGER(b, NULL, "StartUnit", NULL, NULL, "ss", id, "replace"));
+                if (!trigger)
+                        continue;
+                /* The reply to an earlier query would not show the start job. */
+                trigger->state_query = b->lib.sd_bus_slot_unref(trigger->state_query);
+                trigger->as_trigger = TRIGGER_RESTARTING;
+                systemd_unit_query_state(trigger);
+        }
+        u->stopped_triggers[0] = '\0';
+}
+
+void systemd_unit_take_back_trigger(struct systemd_unit *trigger)
+{
+        trigger->as_trigger = TRIGGER_INDEPENDENT;
+}
+
+/* ---- Commands ---- */
+
 int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order)
 {
         struct systemd_bus *b = u->b;
@@ -738,8 +843,10 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
         query_system_state(b);
         /* haven limits the rate of its own attempts. If systemd counted them too, it would refuse a start that
          * could succeed. */
-        if (order == SYSTEMD_START)
+        if (order == SYSTEMD_START) {
                 reset_unit_failure(u);
+                restore_triggers(u);
+        }
         if (order == SYSTEMD_KILL)
                 r = CALL_MANAGER(b, &u->call, "KillUnit", on_command_reply, u, "ssi", u->name, "all",
                                  (int32_t)SIGKILL);

@@ -34,6 +34,9 @@ struct systemd_unit_state {
         bool frozen;        /* FreezerState says that the unit is frozen or being frozen. */
         bool timed_out;    /* The Result of a service says that systemd has ended a start or stop by force. */
         bool between_runs; /* The service has exited successfully, and is waiting for its RestartSec=. */
+        bool has_triggers; /* A socket, path or timer unit can start this unit. */
+        /* The unit is a trigger that systemd_unit_stop_triggers() has stopped, and that has not started again yet. */
+        bool awaits_service;
         /* ActiveEnterTimestampMonotonic, which changes whenever the unit is restarted. */
         uint64_t active_since;
         char control_group[512]; /* As in /proc/PID/cgroup; "" unless the unit is a service with a cgroup. */
@@ -50,6 +53,7 @@ struct systemd_unit_callbacks {
         /* systemd has accepted the command. `job` is the object path of the queued job, or "" for
          * a command that needs no job. */
         void (*on_command_accepted)(void *user, enum systemd_command order, const char *job);
+        void (*on_triggers_stopping)(void *user);
         /* A property of the unit has changed. Call systemd_unit_query_state() to get the new state. */
         void (*on_changed)(void *user);
         /* The service has ended, and systemd will restart it (Restart=). That state can be too short for a query. */
@@ -96,6 +100,12 @@ int systemd_unit_send_command(struct systemd_unit *u, enum systemd_command order
  * systemd_unit_query_state(), and has the same return values. The reply to an earlier query is discarded. If
  * the connection breaks, no reply arrives. */
 int systemd_unit_query_load_state(struct systemd_unit *u);
+/* Queues a stop of the active triggers from the last state query, and calls `on_triggers_stopping`. A trigger starts nothing
+ * once its stop is queued. There is no callback after a failure, so the caller repeats the request.
+ * SYSTEMD_START first starts these triggers again, except those that were taken back. */
+void systemd_unit_stop_triggers(struct systemd_unit *u);
+/* Ends the state `awaits_service`, because the trigger's own resource is about to start or stop it. */
+void systemd_unit_take_back_trigger(struct systemd_unit *trigger);
 /* Keeps the unit running during a system shutdown for as long as any process holds an exclusive flock(2) on
  * the file `lock`. Without this, systemd would stop the unit at the same time as havend, before haven has
  * moved it to another node.

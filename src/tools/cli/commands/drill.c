@@ -9,6 +9,9 @@
 #include "base/json.h"
 #include "base/net/ip.h"
 #include "base/parse.h"
+#include "base/path.h"
+#include "base/text.h"
+#include "cluster/reason_code.h"
 #include "tools/cli/commands/wait.h"
 #include "tools/cli/connection.h"
 
@@ -223,7 +226,8 @@ struct drill_context {
         bool is_unmeasured;  /* the other node's firewall drops the connections to DISCARD_PORT */
         instant began_at;    /* when the simulated failure began */
         instant verified_at; /* when the group first worked on the awaited node */
-        struct goal before;  /* the group as it was before the test */
+        char failed_stop[GOAL_TEXT_SIZE]; /* the resource that `from` could not stop, and why; or "" */
+        struct goal before;               /* the group as it was before the test */
 };
 
 /* Sends the request "drill" to havend, and copies the text of the response to `text`. `what` names the step:
@@ -276,6 +280,18 @@ static enum cli_status start_test_client(struct drill_context *d, const char *ta
                 address, port);
 }
 
+static void record_failed_stop(struct drill_context *d, const struct view_group *g)
+{
+        if (strcmp(g->code, reason_code_name(CODE_STOP_FAILED)) != 0 ||
+            !text_has_word(g->running_on, d->from))
+                return;
+        text_copy(d->failed_stop, sizeof(d->failed_stop), g->text);
+        for (const struct view_resource *r = g->resource; r < g->resource + g->resource_count; r++)
+                if (strcmp(r->state, "failed") == 0)
+                        text_format(d->failed_stop, sizeof(d->failed_stop), "%s %s: %s", r->kind, r->name,
+                                    r->text);
+}
+
 static enum goal_state evaluate_drill_step(struct goal *goal, const struct view *v)
 {
         struct drill_context *d = goal->user;
@@ -293,6 +309,8 @@ static enum goal_state evaluate_drill_step(struct goal *goal, const struct view 
                 d->is_unmeasured = true;
                 return GOAL_REACHED;
         }
+        if (goal->node == d->to)
+                record_failed_stop(d, g);
         bool is_lost = service == SERVICE_FAILED || TEXT_IS_ONE_OF(g->state, "failed", "blocked");
         return goal->node && is_lost ? GOAL_FAILED : GOAL_PENDING;
 }
@@ -334,12 +352,17 @@ static enum cli_status move_back(const struct drill_context *d)
         return cli_command(d->args->socket, request);
 }
 
-/* Restores the service after a failover test in which the other node could not run the group. Ends the
+/* Restores the service after a failover test in which the group did not move or did not work. Ends the
  * simulated failure, and moves the group back, because the other node keeps a group whose checks have failed
  * while no better node was eligible. That node can record a failure until it has stopped the group. */
 static enum cli_status recover_from_failed_drill(struct drill_context *d)
 {
         char text[200], outage[DURATION_TEXT_SIZE];
+        const char *failure =
+                d->failed_stop[0]
+                        ? PATH_FORMAT("%s could not stop %s (%s)", d->from, d->group, d->failed_stop)
+                        : PATH_FORMAT("%s could not take over %s (see 'haven events' on that node)", d->to,
+                                      d->group);
 
         enum cli_status status = send_drill_request(d, "end", SPAN_ZERO, text, sizeof(text));
         if (status == CLI_OK)
@@ -350,17 +373,14 @@ static enum cli_status recover_from_failed_drill(struct drill_context *d)
         d->before.watch.is_returning = true;
         if (wait_for_service(d, NULL, true, MOVE_TIMEOUT) != CLI_OK)
                 return cli_fail(
-                        "failover test failed: %s could not take over %s, and the group is not running; see "
-                        "'haven explain %s'",
-                        d->to, d->group, d->group);
+                        "failover test failed: %s, and the group is not running; see 'haven explain %s'",
+                        failure, d->group);
         (void)clear_failures(d);
         /* A broken service can accept connections, so the outage lasts until the checks pass again. */
         span unserved =
                 span_max(drill_client_longest_outage(d->client), span_between(d->began_at, d->verified_at));
-        return cli_fail(
-                "failover test failed: %s could not take over %s (see 'haven events' on that node); the group "
-                "is running again after an outage of %s",
-                d->to, d->group, duration_format(unserved, outage));
+        return cli_fail("failover test failed: %s; the group is running again after an outage of %s", failure,
+                        duration_format(unserved, outage));
 }
 
 /* Simulates a failure of the group on this node, waits until another node serves the group, and reports the

@@ -3,6 +3,7 @@
 
 #include "api/view.h"
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "config/resource_type.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/setup/network.h"
@@ -18,13 +19,22 @@ static bool has_database(const struct config *c)
         return false;
 }
 
+/* A socket would start its service again. */
+static bool stop_with_triggers(const char *unit)
+{
+        json_auto_t *properties = tool_show_unit(unit, "TriggeredBy"), *units = json_object();
+
+        set_add_words(units, json_get_string(properties, "TriggeredBy"));
+        set_add(units, unit);
+        return tool_run(TOOL_ARGV("systemctl", "stop", "--"), units);
+}
+
 /* haven restarts a database, so its clients must first write what they have buffered. Other services keep running. */
 static bool stop_services(const struct config_group *g)
 {
         for (size_t i = g->resource_count; i-- > 0;) {
                 const struct config_resource *r = &g->resource[i];
-                if (r->kind == RESOURCE_SERVICE && !r->optional &&
-                    !TOOL_RUN("systemctl", "stop", "--", r->service.unit))
+                if (r->kind == RESOURCE_SERVICE && !r->optional && !stop_with_triggers(r->service.unit))
                         return false;
         }
         return true;
