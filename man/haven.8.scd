@@ -187,8 +187,9 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	The test client connects to the group's first virtual IP, on _PORT_ or on the port of the first *tcp* or *tls* check, or else of
 	another check of that address. Without a port, a refused connection counts as a response; if a firewall drops it, no outage is measured.
 
-	If the other node cannot run the group, the drill moves it back at once, and clears the recorded failures. A drill is refused in
-	maintenance mode, if no other node is eligible and free of recorded failures, or if the group has moved within the last 10 s.
+	If the other node cannot run the group, the drill moves it back at once, and clears the recorded failures. If a resource cannot be
+	stopped, the drill names it. A drill is refused in maintenance mode, if no other node is eligible and free of recorded failures, or if
+	the group has moved within the last 10 s.
 
 *stop* _GROUP_ [*-w*|*--wait*] [*--timeout* _DURATION_]
 	Stops the group and keeps it stopped, even across reboots, until you run *haven start*.
@@ -433,7 +434,7 @@ unchanged.
 
 	The token can be used once, and five wrong tokens cancel the invitation. Each server proves that it knows the token without sending it,
 	and the transfer is encrypted and authenticated with X25519 session keys. With an invitation by *haven setup*, the same address can use
-	the token until it has joined, and the command also starts havend.
+	the token until it has joined or the ten minutes have passed, and the command also starts havend.
 
 	While the invitation is open, the unprivileged _haven-join_ listens on the node's first address, on the TCP port with the number of the
 	heartbeat port. If that port is in use, the printed command has another.
@@ -467,7 +468,8 @@ Files
 
 Ports
 	If nftables, iptables, ufw or firewalld drops packets by default, haven's ports are opened as with *haven firewall --open*. The rules
-	for nftables are also added to _/etc/nftables.conf_, if the unit *nftables* is enabled. A witness opens its port with *--yes*, and for
+	for nftables are also added to _/etc/nftables.conf_, if the unit *nftables* is enabled. Those for iptables are added to
+	_/etc/iptables/rules.v4_ and _rules.v6_. No other line of these files changes. A witness opens its port with *--yes*, and for
 	*haven setup*.
 
 # GOING BACK TO ONE SERVER

@@ -14,6 +14,7 @@
 #include "tools/cli/firewall_rules.h"
 #include "tools/cli/tools.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -22,6 +23,9 @@
 #define FILE_SIZE_MAX (16 << 20)
 /* The shell commands that remove the rules from another firewall than nftables. */
 #define CLOSING_SCRIPT PATH_STATE_DEFAULT "/close-ports"
+/* The script of release 0.6.0 ends with this command, which would overwrite the saved rules. */
+#define FORMER_SAVE_COMMAND "if command -v netfilter-persistent;"
+#define IPTABLES_MARK       " -m comment --comment haven -j ACCEPT"
 
 struct ports {
         const char *comment;         /* Marks the rules of nftables. */
@@ -154,7 +158,68 @@ static bool change_nftables(const struct ports *p, const json_t *ruleset, const 
         return true;
 }
 
-/* --- Other firewalls --- */
+/* --- iptables --- */
+
+/* Prints the lines that are haven's rules, or those that are not. */
+static void print_selected_lines(const char *text, const char *end, bool of_haven, FILE *to)
+{
+        for (size_t n; text < end; text += n) {
+                n = strcspn(text, "\n");
+                n += text[n] == '\n';
+                bool is_own = text[0] != '#' && memmem(text, n, IPTABLES_MARK, strlen(IPTABLES_MARK));
+                if (is_own == of_haven)
+                        fwrite(text, 1, n, to);
+        }
+}
+
+/* Returns the first rule of the table `filter`, its COMMIT if it has no rule, or NULL. */
+static const char *find_filter_rules(const char *text)
+{
+        bool is_filter = false;
+
+        for (; *text; text += strcspn(text, "\n"), text += *text == '\n') {
+                const char *line = text + strspn(text, " \t");
+                if (line[0] == '*')
+                        is_filter = text_starts_with(line, "*filter");
+                else if (is_filter && (line[0] == '-' || line[0] == '[' || text_starts_with(line, "COMMIT")))
+                        return text;
+        }
+        return NULL;
+}
+
+/* Makes haven's rules in the file that is loaded at boot equal to those in the kernel, and changes no other line. */
+static bool save_iptables_rules(const char *tool, const char *file)
+{
+        auto_free char *present = TOOL_READ(tool, "--list-rules", "INPUT"), *old = NULL, *text = NULL;
+        char path[PATH_MAX];
+        struct stat st;
+        size_t size;
+
+        if (!realpath(file, path) || stat(path, &st) == -1 || file_read_all(path, FILE_SIZE_MAX, &old) < 0)
+                return !strstr(present, IPTABLES_MARK);
+        const char *rules = find_filter_rules(old);
+        if (!rules)
+                return !strstr(present, IPTABLES_MARK);
+        FILE *to = memory_stream_open(&text, &size);
+        fwrite(old, 1, (size_t)(rules - old), to);
+        print_selected_lines(present, present + strlen(present), true, to);
+        print_selected_lines(rules, rules + strlen(rules), false, to);
+        fclose(to);
+        return strcmp(text, old) == 0 ||
+               (tool_run_with_input(TOOL_ARGV(PATH_FORMAT("%s-restore", tool), "--test"), text) &&
+                file_replace(path, text, size, st.st_mode & 0777) == 0 &&
+                chown(path, st.st_uid, st.st_gid) == 0);
+}
+
+static void save_both_families(void)
+{
+        bool is_saved = save_iptables_rules("iptables", "/etc/iptables/rules.v4");
+
+        if (!save_iptables_rules("ip6tables", "/etc/iptables/rules.v6") || !is_saved)
+                puts("the rules with the comment \"haven\" are changed only until the next boot; make the same change in the file that loads your rules");
+}
+
+/* --- Firewalls that a script changes --- */
 
 static char *build_script(const struct ports *p, enum firewall_product product, bool closes)
 {
@@ -163,8 +228,6 @@ static char *build_script(const struct ports *p, enum firewall_product product, 
         FILE *to = memory_stream_open(&text, &size);
 
         print_rules(p, &(struct firewall){.product = product, .closes = closes}, to);
-        if (product == FIREWALL_IPTABLES)
-                fputs("if command -v netfilter-persistent; then netfilter-persistent save; fi\n", to);
         fclose(to);
         return text;
 }
@@ -178,8 +241,27 @@ static bool open_with_script(const struct ports *p, enum firewall_product produc
         if (!tool_run_with_input(TOOL_ARGV("sh", "-e"), opening))
                 return false;
         printf("opened haven's ports in %s\n", firewall_product_names[product]);
-        if (product == FIREWALL_IPTABLES && !TOOL_TEST("sh", "-c", "command -v netfilter-persistent"))
-                puts("these rules last only until the next boot; add those with the comment \"haven\" to the file that loads your rules");
+        if (product == FIREWALL_IPTABLES)
+                save_both_families();
+        return true;
+}
+
+static bool close_with_script(void)
+{
+        auto_free char *script = NULL;
+        ssize_t error = file_read_all(CLOSING_SCRIPT, FILE_SIZE_MAX, &script);
+
+        if (error < 0 && error != -ENOENT)
+                cli_fail("cannot read " CLOSING_SCRIPT ": %s", strerror((int)-error));
+        if (error < 0)
+                return error == -ENOENT;
+        char *save = strstr(script, FORMER_SAVE_COMMAND);
+        if (save)
+                *save = '\0';
+        if (!tool_run_with_input(TOOL_ARGV("sh"), script))
+                return false;
+        if (strstr(script, "\nrule ip"))
+                save_both_families();
         return true;
 }
 
@@ -227,6 +309,5 @@ bool firewall_close_ports(void)
 {
         (void)TOOL_TEST("nft", "delete", "table", "inet", "haven");
         json_auto_t *ruleset = read_ruleset();
-        return (access(CLOSING_SCRIPT, F_OK) == -1 || TOOL_RUN("sh", CLOSING_SCRIPT)) &&
-               change_nftables(&(struct ports){.comment = "haven"}, ruleset, NULL);
+        return close_with_script() && change_nftables(&(struct ports){.comment = "haven"}, ruleset, NULL);
 }

@@ -17,16 +17,19 @@
 #include <fnmatch.h>
 #include <fts.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <mntent.h>
 #include <pwd.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
-#define FIRST_SYSTEM_ID    100
-#define FIRST_LOGIN_ID     1000
-#define FIRST_DYNAMIC_ID   61184 /* From here on, the IDs are those of systemd's DynamicUser= and of nobody. */
-#define GROUPS_OF_USER_MAX 256
-#define ACCOUNT_NAME_SIZE  256
+#define FIRST_SYSTEM_ID      100
+#define FIRST_LOGIN_ID       1000
+#define FIRST_DYNAMIC_ID     61184 /* From here on, the IDs are those of systemd's DynamicUser= and of nobody. */
+#define GROUPS_OF_USER_MAX   256
+#define ACCOUNT_NAME_SIZE    256
+#define CAPABILITY_ATTRIBUTE "security.capability"
 /* Has "KIND NAME OLD-ID NEW-ID" while an account's files still have the old ID. */
 #define RENUMBERING_FILE PATH_STATE_DEFAULT "/renumbering"
 /* The owners in these directories are accounts of containers or of other nodes. */
@@ -109,15 +112,22 @@ void join_add_user(json_t *accounts, const char *name, bool is_fixed)
 
 /* --- Changing an ID --- */
 
-/* chown(2) clears the set-ID bits. */
+/* chown(2) clears the set-ID bits and the capabilities. The descriptor keeps another file from getting them. */
 static bool change_owner(const FTSENT *e, enum kind kind, json_int_t to)
 {
-        mode_t mode = e->fts_statp->st_mode;
+        auto_close int fd = open(e->fts_accpath, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+        const char *path = PATH_FORMAT("/proc/self/fd/%d", fd);
+        char capabilities[XATTR_CAPS_SZ];
+        struct stat st;
 
-        return lchown(e->fts_accpath, kind == USER ? (uid_t)to : (uid_t)-1,
-                      kind == GROUP ? (gid_t)to : (gid_t)-1) == 0 &&
-               (!S_ISREG(mode) || !(mode & (S_ISUID | S_ISGID)) ||
-                fchmodat(AT_FDCWD, e->fts_accpath, mode & 07777, AT_SYMLINK_NOFOLLOW) == 0);
+        if (fd == -1 || fstat(fd, &st) != 0)
+                return false;
+        bool is_file = S_ISREG(st.st_mode);
+        ssize_t size = is_file ? getxattr(path, CAPABILITY_ATTRIBUTE, capabilities, sizeof(capabilities)) : 0;
+        return fchownat(fd, "", kind == USER ? (uid_t)to : (uid_t)-1, kind == GROUP ? (gid_t)to : (gid_t)-1,
+                        AT_EMPTY_PATH) == 0 &&
+               (!is_file || !(st.st_mode & (S_ISUID | S_ISGID)) || chmod(path, st.st_mode & 07777) == 0) &&
+               (size <= 0 || setxattr(path, CAPABILITY_ATTRIBUTE, capabilities, (size_t)size, 0) == 0);
 }
 
 static bool change_owners_below(char *top, enum kind kind, json_int_t from, json_int_t to)
@@ -157,16 +167,29 @@ static bool change_owners(enum kind kind, json_int_t from, json_int_t to)
         return good;
 }
 
+/* usermod would change the owners in the home directory itself, and clear what change_owner() keeps. */
+static bool change_id(enum kind kind, const char *name, json_int_t from, json_int_t to)
+{
+        const struct passwd *user = kind == USER ? getpwnam(name) : NULL;
+        char home[PATH_MAX];
+
+        if (user && realpath(user->pw_dir, home) && !change_owners_below(home, kind, from, to))
+                return false;
+        return TOOL_RUN(kinds[kind].modify, kinds[kind].id_option, PATH_FORMAT("%lld", to), "--", name);
+}
+
 /* Also continues after an interruption, which must happen before another account gets the old ID. */
 static bool complete_renumbering(void)
 {
-        char line[2 * ACCOUNT_NAME_SIZE], name[ACCOUNT_NAME_SIZE], word[8];
+        char line[2 * ACCOUNT_NAME_SIZE], name[ACCOUNT_NAME_SIZE], occupant[ACCOUNT_NAME_SIZE], word[8];
         long long from, to;
 
         if (file_read_line(RENUMBERING_FILE, line, sizeof(line)) != 0 ||
             sscanf(line, "%7s %255s %lld %lld", word, name, &from, &to) != 4)
                 return true;
         enum kind kind = strcmp(word, kinds[USER].name) == 0 ? USER : GROUP;
+        if (find_id(kind, name) == from && !find_name(kind, to, occupant) && !change_id(kind, name, from, to))
+                return false;
         if (find_id(kind, name) == to && !change_owners(kind, from, to))
                 return false;
         sync();
@@ -196,9 +219,7 @@ static bool renumber(enum kind kind, const char *name, json_int_t to)
                 error = file_replace(RENUMBERING_FILE, line, strlen(line), 0600);
         if (error)
                 cli_fail("cannot write %s: %s", RENUMBERING_FILE, strerror(-error));
-        return !error &&
-               TOOL_RUN(kinds[kind].modify, kinds[kind].id_option, PATH_FORMAT("%lld", to), "--", name) &&
-               complete_renumbering();
+        return !error && complete_renumbering();
 }
 
 /* --- On the joining node --- */

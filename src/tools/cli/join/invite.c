@@ -57,6 +57,7 @@ struct invitation {
         bool was_interrupted;           /* The guest's last attempt has not succeeded. */
         int listen_fd;
         span lifetime;
+        instant expires;
         char address[IP_TEXT_SIZE + 12]; /* this node's address, as the user must type it for `haven join` */
 };
 
@@ -516,8 +517,9 @@ static enum cli_status wait_for_joining_node(struct invitation *invite, int fd)
                                 text);
                 else if (m.type == JOIN_MSG_EXPIRED)
                         cli_fail(
-                                "the invitation has expired: no server joined within %s; run 'haven invite' again for a new token",
-                                duration_format(invite->lifetime, duration));
+                                "the invitation has expired: no server joined within %s; run 'haven %s' again for a new token",
+                                duration_format(invite->lifetime, duration),
+                                invite->offer ? "setup" : "invite");
                 else
                         cli_fail(
                                 "too many attempts to join with a wrong token; the invitation is canceled; run 'haven invite' again for a new token");
@@ -607,7 +609,8 @@ static enum cli_status serve_attempt(struct invitation *invite, const char *word
         pid_t pid;
 
         invite->was_interrupted = false;
-        snprintf(duration, sizeof(duration), "%" PRId64 "us", invite->lifetime.us);
+        snprintf(duration, sizeof(duration), "%" PRId64 "us",
+                 span_max(span_between(instant_now(), invite->expires), span_us(1)).us);
         int fd = join_start_helper(argv, invite->listen_fd, &pid);
         if (fd < 0)
                 return cli_fail("cannot run haven-join: %s; check that haven is installed completely",
@@ -643,6 +646,7 @@ static enum cli_status run_invitation(struct invitation *invite)
                 return CLI_FAILED;
         invite->guest[0] = '\0';
         join_token_generate(word);
+        invite->expires = instant_add(instant_now(), invite->lifetime);
         do
                 status = serve_attempt(invite, word);
         while (invite->offer && invite->was_interrupted);
@@ -690,8 +694,7 @@ enum cli_status join_invite(const struct arguments *a, const struct join_offer *
                                     .invited_node = -1,
                                     .for_witness = !offer->node,
                                     .offer = offer,
-                                    .lifetime =
-                                            offer->lifetime.us ? offer->lifetime : INVITE_LIFETIME_DEFAULT};
+                                    .lifetime = INVITE_LIFETIME_DEFAULT};
         enum cli_status status = CLI_FAILED;
         char self[NAME_SIZE];
 

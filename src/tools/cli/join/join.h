@@ -13,11 +13,10 @@ struct join_offer {
         const char *node;             /* A node of the installed configuration, or NULL for the witness. */
         const struct config *planned; /* The configuration from which the needs (needs.h) are derived. */
         bool starts_havend;
-        span lifetime; /* Zero for the default. */
 };
 
 /* Prints the command for the other machine, and returns when that machine has joined. After a failed or interrupted
- * attempt, the token stays valid for the same address. Creates the cluster key if it is missing. */
+ * attempt, the token stays valid for the same address until it expires. Creates the cluster key if it is missing. */
 enum cli_status join_invite(const struct arguments *a, const struct join_offer *offer);
 
 /* Starts haven-join, which exits when the calling process does. `listening` is a listening socket that the

@@ -32,11 +32,11 @@ enum stage {
         STAGE_COPYING
 };
 
+/* A configuration can have passwords. */
 static bool write_file(const char *path, const char *text)
 {
         directory_create_parents(path);
-        int error = file_replace(path, text, strlen(text),
-                                 0600 | (strcmp(path, CLI_DEFAULT_CONFIG) == 0 ? 0044 : 0));
+        int error = file_replace(path, text, strlen(text), 0600);
 
         return error == 0 || !cli_fail("cannot write %s: %s", path, strerror(-error));
 }

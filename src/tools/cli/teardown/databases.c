@@ -81,22 +81,27 @@ static bool remove_private_directory(const char *data)
         return TOOL_RUN("mv", "--backup=numbered", "--no-target-directory", "--", path, outside);
 }
 
+/* The server builds this statement itself, because the client would obey its own commands in a name. */
+#define DROP_REPLICATION_ACCOUNTS                                                                                \
+        "set sql_mode = '', group_concat_max_len = 1000000;\n"                                                   \
+        "select coalesce(concat('drop user ', group_concat(quote(user), '@', quote(host))), 'do 0') into @drop " \
+        "from mysql.user where user like 'haven:%';\n"                                                           \
+        "prepare dropping from @drop; execute dropping;\n"
+/* The server must not be able to request a file from a client that runs as root. */
+#define CLIENT_OPTIONS "--local-infile=0", "--binary-mode", "--skip-column-names"
+
 /* The server's user has an account without a password, which root might lack. MariaDB has that account without haven too.
  * In MySQL, it needs the plugin auth_socket, which only some packages install. */
 static bool clean_mysql_family(const char *data, const char *user, const char *engine)
 {
         const char *const *client =
                 TOOL_TEST("runuser", "-u", user, "--", engine, "--user", user, "--execute=do 1")
-                        ? TOOL_ARGV("runuser", "-u", user, "--", engine, "--user", user,
-                                    "--skip-column-names", "--raw")
-                        : TOOL_ARGV(engine, "--host=localhost", "--protocol=socket", "--skip-column-names",
-                                    "--raw");
-        auto_free char *drops = tool_read_with_input(
-                client,
-                "select concat('drop user ', quote(user), '@', quote(host), ';') from mysql.user where user like 'haven:%'");
+                        ? TOOL_ARGV("runuser", "-u", user, "--", engine, "--user", user, CLIENT_OPTIONS)
+                        : TOOL_ARGV(engine, "--host=localhost", "--protocol=socket", CLIENT_OPTIONS);
         auto_free char *log = tool_read_with_input(client, "select @@log_bin_basename");
         auto_free char *script = config_xasprintf(
-                "set sql_log_bin = 0; drop table if exists mysql.haven_recovery;\n%s%s", drops,
+                "set sql_log_bin = 0; drop table if exists mysql.haven_recovery;\n%s%s",
+                DROP_REPLICATION_ACCOUNTS,
                 strcmp(engine, "mysql") == 0 ? PATH_FORMAT("drop user '%s'@localhost;", user) : "");
 
         if (!tool_run_with_input(client, script))
