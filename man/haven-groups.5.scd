@@ -195,7 +195,7 @@ order.
 
 *same* = {_PATH_, ...}
 	Up to 32 files and directories that must be equal on the group's nodes, such as _/etc/nginx_. haven reports a difference as
-	*same-path-differs*, and never copies by itself; see *EQUAL FILES*. Default: none.
+	*same-path-differs*, and a path that no node has as *same-path-missing*. It never copies by itself; see *EQUAL FILES*. Default: none.
 
 *reads* = _NAME_
 	Another group, which contains a database (*haven-databases*(5)). This group runs on a node with a readable replica of that database, or

@@ -120,6 +120,20 @@ static const char *find_differing_file(struct inspection *in, const char *node, 
         return found;
 }
 
+static bool is_equal_on_all_nodes(const struct inspection *in, const json_t *group, const char *path)
+{
+        const json_t *nodes = json_object_get(group, "nodes");
+        const char *own = json_get_string(json_object_get(in->description, "same"), path);
+
+        for (size_t i = 0; i < json_array_size(nodes); i++) {
+                const char *node = json_string_value(json_array_get(nodes, i));
+                if (strcmp(node, in->self) != 0 &&
+                    !json_has_string(find_published_digests(in, node, "same"), path, own))
+                        return false;
+        }
+        return true;
+}
+
 static void inspect_path(struct inspection *in, const json_t *group, const char *path)
 {
         char why[FILE_TREE_ERROR_SIZE], name[PATH_MAX];
@@ -145,6 +159,11 @@ static void inspect_path(struct inspection *in, const json_t *group, const char 
                 inspect_report(in, "same-path-differs", &of_group, object, "%s differs between %s and %s%s",
                                strcmp(file, path) == 0 ? path : file_tree_public_name(file, name), in->self,
                                node, files_differ ? "" : " in its file capabilities");
+        else if (json_object_size(tree) == 0 && strcmp(node, in->self) == 0 &&
+                 inspect_list_contains(json_object_get(group, "listed_same"), path) &&
+                 is_equal_on_all_nodes(in, group, path))
+                inspect_report(in, "same-path-missing", &of_group, object,
+                               "'same' lists %s, which exists on no node of the group", path);
 }
 
 void inspect_same_paths(struct inspection *in)

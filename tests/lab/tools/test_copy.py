@@ -42,6 +42,16 @@ def test_differences_are_reported_shown_and_copied(cluster):
     assert s.sh("beta", "cat %s/mnt/app/key" % saved) == "old-key\n"
 
 
+def test_a_path_that_no_node_has_is_reported(cluster):
+    s = Site(cluster, paths="/mnt/app, /mnt/job, /mnt/mistyped")
+    s.copy("--yes")
+    assert "/mnt/mistyped exists on no node" in s.copy("--dry-run")
+    health.wait_problem(s.c, "same-path-missing", object="path /mnt/mistyped")
+    assert len(health.problems(s.c["alpha"].status(), "same-path-missing")) == 1
+    s.sh("beta", "touch mistyped")
+    health.wait_cleared(s.c, "same-path-missing")
+
+
 def test_the_files_of_an_editor_or_an_upgrade_are_no_difference(cluster):
     s = Site(cluster)
     s.copy("--yes")

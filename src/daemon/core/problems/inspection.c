@@ -216,6 +216,8 @@ static json_t *group_to_json(const struct core *core, int group, instant now)
                                     find_ipv6_interface(g), "has_scripts", has_scripts(g), "programs",
                                     programs_to_json(core, g), "same", same_paths_to_json(core, group));
         json_object_set_new(request, "agents", agents_to_json(core, g));
+        if (g->same) /* The paths that a project implies are left out, because they can be optional. */
+                json_object_set_new(request, "listed_same", inspect_request_strings(g->same));
         core_clients_extend_request(core, group, core->inspector->history, request);
         return request;
 }

@@ -469,6 +469,21 @@ static bool confirm_copy(const char *run_dir, const json_t *a,
                           isatty(STDIN_FILENO) ? "" : "; add --yes to copy without a question");
 }
 
+/* Without a difference, a path that this node lacks exists nowhere. */
+static void print_equality(const struct copy *c)
+{
+        const char *path;
+        json_t *response;
+
+        json_object_foreach(c->trees, path, response)
+        {
+                if (json_object_size(json_object_get(response, "tree")) == 0 &&
+                    !json_object_get(c->implied, path))
+                        printf("%s exists on no node; correct the setting 'same'\n", path);
+        }
+        puts("the paths are equal on all nodes");
+}
+
 bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN_ERROR_SIZE])
 {
         bool dry_run = json_get_bool(a, "dry_run"), json = json_get_bool(a, "json"),
@@ -494,8 +509,10 @@ bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN
                                                 "differences", c.differences, "saved", c.saved);
                 admin_print_json(result);
         } else if (good && !differs && !c.unfinished[0]) {
-                puts(json_get_bool(a, "if_missing") ? "no node lacks a file of this node"
-                                                    : "the paths are equal on all nodes");
+                if (json_get_bool(a, "if_missing"))
+                        puts("no node lacks a file of this node");
+                else
+                        print_equality(&c);
         }
         end_copy(&c);
         return good && (!c.unfinished[0] || admin_fail(why, "%s", c.unfinished));
