@@ -35,6 +35,7 @@ The first start keeps the containers that are running. Before it, haven does not
 node runs it.
 
 Later starts neither pull nor build an image. On the node where the project last ran, they keep the existing containers, as a reboot does.
+Elsewhere, outdated containers are recreated. Compose 1.29 cannot do that with Docker 26 or later, so haven then removes the stopped ones.
 The project has started when every container runs and passes its health check, if it has one. A container may instead exit with 0, unless
 its restart policy is *always* or *unless-stopped*.
 
@@ -65,6 +66,7 @@ since the last hang or move.
 
 After a restart of the engine, haven at once starts the containers that their restart policies would have started.
 
+haven does not start an engine that you have stopped, even if _docker.socket_ is active.
 An engine that hangs or is stopped causes no action while the containers run and the group's checks pass. Otherwise the group moves after a
 minute. The engine is also the containers' name server, so give the group a check. An engine that is only slow to start a container has the
 whole *start-timeout*.

@@ -5,6 +5,7 @@
 #include "base/io.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/libsystemd.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -13,7 +14,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define SOCKET_PATH "/run/docker.sock"
+#define SOCKET_PATH     "/run/docker.sock"
+#define UNIT_PATH(name) "/org/freedesktop/systemd1/unit/" name
 
 void docker_reply_free(struct docker_reply *reply)
 {
@@ -31,13 +33,66 @@ const char *docker_escape(char *to, size_t size, const char *text)
         return to;
 }
 
+/* Returns the reply, which is positioned at the property's variant, or NULL. */
+static sd_bus_message *query_unit(const struct libsystemd *lib, sd_bus *bus, const char *unit,
+                                  const char *property)
+{
+        sd_bus_message *reply = NULL;
+
+        (void)lib->sd_bus_call_method(bus, "org.freedesktop.systemd1", unit,
+                                      "org.freedesktop.DBus.Properties", "Get", NULL, &reply, "ss",
+                                      "org.freedesktop.systemd1.Unit", property);
+        return reply;
+}
+
+static bool has_state(const struct libsystemd *lib, sd_bus *bus, const char *unit, const char *states)
+{
+        sd_bus_message *reply = query_unit(lib, bus, unit, "ActiveState");
+        const char *state;
+        bool found = reply && lib->sd_bus_message_read(reply, "v", "s", &state) > 0 &&
+                     text_has_word(states, state);
+
+        lib->sd_bus_message_unref(reply);
+        return found;
+}
+
+static bool has_run(const struct libsystemd *lib, sd_bus *bus, const char *unit)
+{
+        sd_bus_message *reply = query_unit(lib, bus, unit, "ActiveExitTimestampMonotonic");
+        uint64_t when = 0;
+
+        if (reply)
+                (void)lib->sd_bus_message_read(reply, "v", "t", &when);
+        lib->sd_bus_message_unref(reply);
+        return when != 0;
+}
+
+/* After `systemctl stop docker`, any connection would start the engine again through docker.socket. That includes a
+ * connection during the stop. The first start after a boot may depend on that socket. */
+static bool is_engine_stopped(void)
+{
+        static struct libsystemd lib;
+        sd_bus *bus = NULL;
+
+        if (!libsystemd_has_manager() || libsystemd_load(&lib) != 0 ||
+            libsystemd_open_private_socket(&lib, &bus) != 0)
+                return false;
+        bool is_stopped = has_state(&lib, bus, UNIT_PATH("docker_2eservice"), "deactivating inactive") &&
+                          has_state(&lib, bus, UNIT_PATH("docker_2esocket"), "active") &&
+                          has_run(&lib, bus, UNIT_PATH("docker_2eservice"));
+        lib.sd_bus_close_unref(bus);
+        return is_stopped;
+}
+
 /* Connects and sends the head of a request. Returns a descriptor or a negative errno. */
 static int send_head(const char *head, span timeout)
 {
         const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = SOCKET_PATH};
         const struct timeval limit = {.tv_sec = timeout.us / 1000000, .tv_usec = timeout.us % 1000000};
-        auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
+        if (is_engine_stopped())
+                return -ECONNREFUSED;
+        auto_close int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd == -1 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit)) != 0 ||
             setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) != 0 ||
             connect(fd, (const struct sockaddr *)&address, sizeof(address)) != 0 ||

@@ -35,6 +35,7 @@ struct watcher {
         struct {
                 pid_t pid; /* 0 unless `compose up` is running. */
                 int pidfd, output;
+                bool recreates;   /* It may replace outdated containers. */
                 json_t *services; /* Those that it repairs; NULL for the start of the project. */
         } up;
         json_int_t examination; /* The last one that has ended. */
@@ -52,6 +53,8 @@ bool helper_receive_command(json_t **command);
 void helper_send_report(json_t **last, json_t *report);
 /* Sends "POST /containers/ID/ACTION", and releases `body`. */
 struct docker_reply helper_act_on_container(const json_t *container, const char *action, json_t *body);
+/* The engine refuses to remove a running container, and keeps all volumes. */
+struct docker_reply helper_remove_container(const json_t *container);
 /* `policy` is written as in a compose file. */
 struct docker_reply helper_set_restart_policy(const json_t *container, const char *policy);
 

@@ -50,6 +50,12 @@ struct docker_reply helper_act_on_container(const json_t *container, const char 
                            body, ACTION_TIMEOUT);
 }
 
+struct docker_reply helper_remove_container(const json_t *container)
+{
+        return docker_call(PATH_FORMAT("DELETE /containers/%s", json_get_string(container, "Id")), NULL,
+                           ACTION_TIMEOUT);
+}
+
 struct docker_reply helper_set_restart_policy(const json_t *container, const char *policy)
 {
         size_t n = strcspn(policy, ":");
@@ -151,17 +157,13 @@ static int release_project(const char *name, char *const *files, bool starts)
         return !starts || (child_run(&run) == 0 && run.status == 0) ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-/* The engine refuses to remove a running container, and keeps all volumes. */
 static int discard_containers(const char *name)
 {
         char why[DOCKER_ERROR_SIZE];
         json_auto_t *containers = docker_inspect_project(name, why);
 
         for (size_t i = 0; i < json_array_size(containers); i++) {
-                auto_docker_reply reply =
-                        docker_call(PATH_FORMAT("DELETE /containers/%s",
-                                                json_get_string(json_array_get(containers, i), "Id")),
-                                    NULL, ACTION_TIMEOUT);
+                auto_docker_reply reply = helper_remove_container(json_array_get(containers, i));
                 if (reply.error[0])
                         return fail(reply.error);
         }

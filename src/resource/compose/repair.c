@@ -137,6 +137,7 @@ static void begin_up(struct watcher *w, const struct compose_command *command, j
 static void end_up(struct watcher *w)
 {
         w->up.pid = 0;
+        w->up.recreates = false;
         cleanup_close(&w->up.pidfd);
         cleanup_close(&w->up.output);
         json_decref(w->up.services);
@@ -146,6 +147,33 @@ static void end_up(struct watcher *w)
 bool repair_is_starting(const struct watcher *w)
 {
         return w->up.pid && !w->up.services;
+}
+
+/* Compose 1.29 cannot recreate a container with Docker 26 or later, but it can create one. The containers that it has
+ * started meanwhile are current. Returns true if the start continues. */
+static bool recreate_without_compose(struct watcher *w)
+{
+        char why[DOCKER_ERROR_SIZE];
+        json_auto_t *containers = docker_inspect_project(w->name, why);
+        struct compose_command command;
+        bool has_removed = false;
+
+        for (size_t i = 0; i < json_array_size(containers); i++) {
+                const json_t *container = json_array_get(containers, i);
+                if (container_is_running(container) || container_is_one_off(container) ||
+                    !json_object_get(w->expected, container_service(container)))
+                        continue;
+                auto_docker_reply reply = helper_remove_container(container);
+                if (reply.error[0])
+                        return false;
+                has_removed = true;
+        }
+        if (!has_removed)
+                return false;
+        end_up(w);
+        compose_build_up_command(w->project, true, w->expected, &command);
+        begin_up(w, &command, NULL);
+        return true;
 }
 
 bool repair_collect_up(struct watcher *w)
@@ -160,6 +188,9 @@ bool repair_collect_up(struct watcher *w)
         off_t size = lseek(w->up.output, 0, SEEK_END);
         if (pread(w->up.output, output, sizeof(output) - 1, MAX(size - (off_t)sizeof(output) + 1, 0)) < 0)
                 output[0] = '\0';
+        if (status != 0 && w->up.recreates && strstr(output, "KeyError: 'ContainerConfig'") &&
+            recreate_without_compose(w))
+                return true;
         const char *error = PATH_FORMAT("'docker compose up' has failed: %s", compose_find_error(output));
         w->has_old_containers &= status != 0;
         if (status != 0 && !w->up.services)
@@ -292,6 +323,7 @@ static void begin_run(struct watcher *w)
         w->unproven_until = instant_add(instant_now(), HANG_MEMORY); /* A hang may have caused the move. */
         compose_build_up_command(w->project, false, w->expected, &command);
         begin_up(w, &command, NULL);
+        w->up.recreates = true;
 }
 
 /* --- Judging and restarting containers --- */
