@@ -365,7 +365,7 @@ int journal_append(struct journal *j, const struct journal_entry *entry, struct 
         text_copy(e->code, sizeof(e->code), entry->code);
         text_copy(e->subject, sizeof(e->subject), entry->subject);
         text_copy(e->epoch, sizeof(e->epoch), entry->epoch ? entry->epoch : "");
-        text_copy(e->text, sizeof(e->text), entry->text);
+        text_abridge(e->text, sizeof(e->text), entry->text);
 
         json_auto_t *json = view_event_to_json(e);
         size_t n = json_dumpb(json, line, sizeof(line) - 1, JSON_COMPACT);

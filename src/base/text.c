@@ -99,6 +99,51 @@ size_t text_format(char *to, size_t size, const char *format, ...)
         return strlen(to);
 }
 
+/* Returns the first clause that begins after `from`, or else the first word or character. */
+static const char *find_tail(const char *from)
+{
+        for (const char *at = from; (at = strpbrk(at, ";.")); at++)
+                if (at[1] == ' ')
+                        return at + 2;
+        if (strchr(from, ' '))
+                return strchr(from, ' ') + 1;
+        while ((*from & 0xc0) == 0x80)
+                from++;
+        return from;
+}
+
+/* A command that is cut off could do something else. */
+static void drop_open_quotation(char *text)
+{
+        char *quote = strrchr(text, '\'');
+
+        if (quote && quote > text && quote[-1] == ' ')
+                quote[-1] = '\0';
+}
+
+char *text_abridge(char *to, size_t size, const char *message)
+{
+        static const char gap[] = " [...] ";
+
+        assert(size >= 32);
+        if (text_copy(to, size, message))
+                return to;
+        const char *tail = find_tail(message + strlen(message) - size / 4 * 3);
+        text_copy(to, size - strlen(gap) - strlen(tail), message);
+        drop_open_quotation(to);
+        text_format(to + strlen(to), size - strlen(to), "%s%s", gap, tail);
+        return to;
+}
+
+char *text_abridge_vformat(char *to, size_t size, const char *format, va_list args)
+{
+        char message[8192];
+
+        vsnprintf(message, sizeof(message), format, args);
+        text_trim_partial_utf8(message);
+        return text_abridge(to, size, message);
+}
+
 char *text_sanitize(char *text)
 {
         const unsigned char *from = (const unsigned char *)text;

@@ -5,6 +5,7 @@
  * text_format() keep it valid, because they truncate only between characters. */
 #pragma once
 
+#include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -17,6 +18,12 @@ bool text_copy(char *to, size_t size, const char *from);
 /* Works like snprintf(3), but truncates between characters. Returns the length of the resulting string, which
  * is always less than `size`. `size` must not be 0. */
 size_t text_format(char *to, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
+/* Copies a message. If the message is too long, "[...]" replaces a part of its middle, because the remedy comes last.
+ * `size` must be at least 32. Returns `to`. */
+char *text_abridge(char *to, size_t size, const char *message);
+/* Formats a message, and copies it with text_abridge(). */
+char *text_abridge_vformat(char *to, size_t size, const char *format, va_list args)
+        __attribute__((format(printf, 3, 0)));
 /* Removes an incomplete UTF-8 character from the end of a string that was truncated at a byte limit. */
 void text_trim_partial_utf8(char *text);
 

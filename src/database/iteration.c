@@ -36,9 +36,7 @@
 static void __attribute__((format(printf, 2, 0)))
 format_sanitized(char to[static DATA_TEXT_SIZE], const char *format, va_list args)
 {
-        vsnprintf(to, DATA_TEXT_SIZE, format, args);
-        text_trim_partial_utf8(to);
-        text_sanitize(to);
+        text_sanitize(text_abridge_vformat(to, DATA_TEXT_SIZE, format, args));
 }
 
 void data_set_status(struct data_context *d, const char *format, ...)
@@ -78,8 +76,7 @@ enum data_step_result data_fail_state_write(struct data_context *d, int error)
 
 void data_set_warning(struct data_context *d, enum data_warning kind, const char *text)
 {
-        text_copy(d->observed.warning[kind], DATA_WARNING_SIZE, text);
-        text_sanitize(d->observed.warning[kind]);
+        text_sanitize(text_abridge(d->observed.warning[kind], DATA_WARNING_SIZE, text));
 }
 
 void data_log_event(struct data_context *d, const char *format, ...)

@@ -175,10 +175,8 @@ void mirror_problem_set(const char *code, const char *format, ...)
         va_list args;
 
         va_start(args, format);
-        vsnprintf(p.cause, sizeof(p.cause), format, args);
+        text_sanitize(text_abridge_vformat(p.cause, sizeof(p.cause), format, args));
         va_end(args);
-        text_trim_partial_utf8(p.cause);
-        text_sanitize(p.cause);
         text_copy(p.code, sizeof(p.code), code);
         LOCK_SCOPE(&problem_lock);
         size_t i = find_problem(code);

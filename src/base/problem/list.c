@@ -4,13 +4,20 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/parse.h"
+#include "base/problem/transfer.h"
+#include "base/text.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES_NODE = 2, FLAG_LOSES_DATA = 4 };
+/* The encoded size of a problem without long texts. */
+#define ENTRY_SIZE_MAX                                                                                       \
+        (12 + PROBLEM_CODE_SIZE + 2 * PROBLEM_NAME_SIZE + PROBLEM_OBJECT_SIZE + 2 * PROBLEM_SHORT_TEXT_SIZE)
+static_assert((size_t)PROBLEM_REPORT_ENTRIES_MAX * ENTRY_SIZE_MAX <= TRANSFER_BYTES_MAX);
+
+enum { FLAG_CONFIRMED = 1, FLAG_DISQUALIFIES_NODE = 2, FLAG_LOSES_DATA = 4, FLAG_LONG_TEXTS = 8 };
 
 void problem_list_free(struct problem_list *list)
 {
@@ -106,9 +113,41 @@ void problem_list_sort_by_priority(struct problem_list *list)
                 qsort(list->item, list->count, sizeof(*list->item), compare_by_priority);
 }
 
+static void put_long_text(struct writer *w, const char *text)
+{
+        uint8_t *part = writer_begin_part(w);
+
+        if (strlen(text) >= PROBLEM_SHORT_TEXT_SIZE)
+                writer_put_bytes(w, text, strlen(text));
+        writer_end_part(w, part);
+}
+
+static void encode_problem(struct writer *w, const struct problem *p, bool with_long_texts)
+{
+        uint8_t *part = writer_begin_part(w);
+        char text[PROBLEM_SHORT_TEXT_SIZE];
+
+        writer_put_u8(w, (uint8_t)p->severity);
+        writer_put_u8(
+                w, (p->confirmed ? FLAG_CONFIRMED : 0) | (p->disqualifies ? FLAG_DISQUALIFIES_NODE : 0) |
+                           (p->loses_data ? FLAG_LOSES_DATA : 0) | (with_long_texts ? FLAG_LONG_TEXTS : 0));
+        writer_put_u64(w, (uint64_t)p->since_us);
+        writer_put_text(w, p->code);
+        writer_put_text(w, p->group);
+        writer_put_text(w, p->object);
+        writer_put_text(w, p->node);
+        writer_put_text(w, text_abridge(text, sizeof(text), p->cause));
+        writer_put_text(w, text_abridge(text, sizeof(text), p->remedy));
+        if (with_long_texts) {
+                put_long_text(w, p->cause);
+                put_long_text(w, p->remedy);
+        }
+        writer_end_part(w, part);
+}
+
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n)
 {
-        size_t size = list->count * (sizeof(struct problem) + 2) + 1;
+        size_t size = list->count * (ENTRY_SIZE_MAX + 2 * (PROBLEM_TEXT_SIZE + 2)) + 1;
         uint8_t *bytes = malloc(size);
         struct writer w;
 
@@ -117,24 +156,32 @@ int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, si
         writer_init(&w, bytes, size);
         for (size_t i = 0; i < list->count; i++) {
                 const struct problem *p = &list->item[i];
-                uint8_t *part = writer_begin_part(&w);
-                writer_put_u8(&w, (uint8_t)p->severity);
-                writer_put_u8(&w, (p->confirmed ? FLAG_CONFIRMED : 0) |
-                                          (p->disqualifies ? FLAG_DISQUALIFIES_NODE : 0) |
-                                          (p->loses_data ? FLAG_LOSES_DATA : 0));
-                writer_put_u64(&w, (uint64_t)p->since_us);
-                writer_put_text(&w, p->code);
-                writer_put_text(&w, p->group);
-                writer_put_text(&w, p->object);
-                writer_put_text(&w, p->node);
-                writer_put_text(&w, p->cause);
-                writer_put_text(&w, p->remedy);
-                writer_end_part(&w, part);
+                const struct writer before = w;
+                encode_problem(&w, p,
+                               strlen(p->cause) >= PROBLEM_SHORT_TEXT_SIZE ||
+                                       strlen(p->remedy) >= PROBLEM_SHORT_TEXT_SIZE);
+                if ((size_t)(w.at - bytes) + (list->count - i - 1) * ENTRY_SIZE_MAX > TRANSFER_BYTES_MAX) {
+                        w = before;
+                        encode_problem(&w, p, false);
+                }
         }
         assert(!w.failed);
         *ret_bytes = bytes;
         *ret_n = (size_t)(w.at - bytes);
         return 0;
+}
+
+/* Keeps the short text if the long one is empty, or too long for this release. */
+static void get_long_text(struct reader *r, char text[static PROBLEM_TEXT_SIZE])
+{
+        size_t n = reader_get_u16(r);
+        const uint8_t *bytes = reader_get_bytes(r, n);
+
+        if (!bytes || n == 0 || n >= PROBLEM_TEXT_SIZE)
+                return;
+        memcpy(text, bytes, n);
+        text[n] = '\0';
+        text_sanitize(text);
 }
 
 /* Decodes one problem. Any bytes after the known members come from a later release, and are ignored. */
@@ -153,6 +200,10 @@ static bool decode_problem(struct reader *r, struct problem *p)
         reader_get_text(r, p->node, sizeof(p->node));
         reader_get_text(r, p->cause, sizeof(p->cause));
         reader_get_text(r, p->remedy, sizeof(p->remedy));
+        if (flags & FLAG_LONG_TEXTS) {
+                get_long_text(r, p->cause);
+                get_long_text(r, p->remedy);
+        }
         return !r->failed;
 }
 

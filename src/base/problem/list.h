@@ -6,6 +6,7 @@
 #include <stddef.h>
 
 #define PROBLEM_REPORT_ENTRIES_MAX 128 /* maximum number of problems in the report of one node */
+#define PROBLEM_SHORT_TEXT_SIZE    256 /* Shorter texts are encoded once, and are never abridged. */
 
 /* A growable array of problems. A zeroed struct is a valid empty list. */
 struct problem_list {
@@ -35,9 +36,8 @@ void problem_list_sort_by_priority(struct problem_list *list);
  * itself. Call this after problem_list_sort_by_priority(). Defined in cause.c. */
 void problem_list_link_causes(struct problem_list *list);
 
-/* Encodes a node's list of problems as docs/internals/protocol.md describes. The caller frees *ret_bytes.
- * Returns 0 or
- * -ENOMEM. */
+/* Encodes a node's list of problems as docs/internals/protocol.md describes. Long texts are abridged where the result would
+ * exceed TRANSFER_BYTES_MAX. The caller frees *ret_bytes. Returns 0 or -ENOMEM. */
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n);
 /* Replaces the contents of `list` with the decoded report. Returns 0, or -EBADMSG or -ENOMEM with the list
  * left empty. */

@@ -46,10 +46,8 @@ void problem_set_remedy(struct problem *p, const char *format, ...)
         va_list args;
 
         va_start(args, format);
-        vsnprintf(p->remedy, sizeof(p->remedy), format, args);
+        text_sanitize(text_abridge_vformat(p->remedy, sizeof(p->remedy), format, args));
         va_end(args);
-        text_trim_partial_utf8(p->remedy);
-        text_sanitize(p->remedy);
 }
 
 /* Returns whether p->object consists of `type`, a space and `name`, as in "group web". */

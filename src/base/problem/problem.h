@@ -15,7 +15,7 @@
 #define PROBLEM_CODE_SIZE   48
 #define PROBLEM_NAME_SIZE   32
 #define PROBLEM_OBJECT_SIZE 128
-#define PROBLEM_TEXT_SIZE   256
+#define PROBLEM_TEXT_SIZE   768
 
 /* A condition that needs an operator's attention. The code, group, object and node together identify a
  * problem. */

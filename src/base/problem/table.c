@@ -107,14 +107,8 @@ struct problem *problem_raise(const struct problem_sink *to, const struct proble
         p->confirmed = instant_reached(to->now, instant_add(e->since, span_s(type->delay_s)));
         text_copy(p->remedy, sizeof(p->remedy), type->remedy);
         va_start(args, format);
-        bool truncated = vsnprintf(p->cause, sizeof(p->cause), format, args) >= (int)sizeof(p->cause);
+        text_sanitize(text_abridge_vformat(p->cause, sizeof(p->cause), format, args));
         va_end(args);
-        /* A command that is cut off could do something else, so its clause is dropped. */
-        char *clause = truncated ? strrchr(p->cause, ';') : NULL;
-        if (clause && strstr(clause, " '"))
-                *clause = '\0';
-        text_trim_partial_utf8(p->cause);
-        text_sanitize(p->cause);
         return p;
 }
 

@@ -26,9 +26,8 @@ json_t *inspect_report(struct inspection *in, const char *code, const struct pro
         if (json_array_size(in->findings) >= FINDINGS_MAX && strcmp(code, "service-file-differs") == 0)
                 return NULL; /* haven-core lists fewer than these, and says so. */
         va_start(args, format);
-        vsnprintf(cause, sizeof(cause), format, args);
+        text_abridge_vformat(cause, sizeof(cause), format, args);
         va_end(args);
-        text_trim_partial_utf8(cause);
         text_copy(subject, sizeof(subject), object || !p ? object : p->object);
         json_array_append_new(in->findings,
                               json_pack("{s:s, s:s, s:s, s:s, s:b}", "code", code, "group",

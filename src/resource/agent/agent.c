@@ -231,13 +231,13 @@ static const char *text_after_last_occurrence(const char *output, const char *ma
 static bool find_exit_reason(const char *output, char *text, size_t size)
 {
         const char *found = text_after_last_occurrence(output, EXIT_REASON_PREFIX);
+        char line[4096];
 
         found = found ? found : text_after_last_occurrence(output, "ERROR: ");
         if (!found)
                 return false;
-        snprintf(text, size, "%.*s", (int)strcspn(found, "\n"), found);
-        redact_secrets(text_sanitize(text));
-        return text[0] != '\0';
+        text_format(line, sizeof(line), "%.*s", (int)strcspn(found, "\n"), found);
+        return text_abridge(text, size, redact_secrets(text_sanitize(line)))[0] != '\0';
 }
 
 const char *agent_describe_result(int status, const char *output, const char *message,

@@ -50,7 +50,7 @@ void agent_report_problem(const char *code, const char *node, const char *format
         va_list args;
 
         va_start(args, format);
-        vsnprintf(text, sizeof(text), format, args);
+        text_abridge_vformat(text, sizeof(text), format, args);
         va_end(args);
         printf("haven-problem:%s:%s:%s\n", code, node, text_sanitize(text));
         fflush(stdout);

@@ -80,8 +80,8 @@ def tear_down(c, name, **plan):
     """Continues a teardown that has already ended the cluster."""
     c[name].sh("rm -f %s; mkdir -p /var/lib/haven" % CONFIG)
     c.server[name].write("/var/lib/haven/former", json.dumps({"has_saved_configuration": True, "teardown": {
-        "databases": {}, "projects": {}, "volumes": {}, "mirrors": {}, "addresses": {}, "units": {}, "key": "/etc/haven/key", "keeper": name,
-        **plan}}))
+        "databases": {}, "projects": {}, "volumes": {}, "mirrors": {}, "addresses": {}, "units": {}, "key": "/etc/haven/key",
+        "keeper": name, **plan}}))
     return c[name].sh("haven teardown").stdout
 
 

@@ -5,6 +5,7 @@
 #include "daemon/core/monitoring/watch.h"
 
 #include "base/parse.h"
+#include "base/path.h"
 #include "base/problem/types.h"
 #include "base/text.h"
 #include "daemon/core/problems/problems.h"
@@ -40,12 +41,16 @@ static bool decode_problem_record(const struct alert_record *r, struct problem *
         return valid;
 }
 
-static int write_problem_record(struct monitoring *mon, struct problem p)
+/* Long texts would exceed ALERT_STATE_VALUE_MAX. */
+static int write_problem_record(struct monitoring *mon, const struct problem *whole)
 {
+        struct problem p = *whole;
         uint8_t *bytes;
         size_t n;
-        int error = problem_list_encode(&(struct problem_list){.count = 1, .item = &p}, &bytes, &n);
 
+        text_abridge(p.cause, PROBLEM_SHORT_TEXT_SIZE, whole->cause);
+        text_abridge(p.remedy, PROBLEM_SHORT_TEXT_SIZE, whole->remedy);
+        int error = problem_list_encode(&(struct problem_list){.count = 1, .item = &p}, &bytes, &n);
         if (error)
                 return error;
         error = monitoring_put_record(mon, monitoring_problem_key(ALERT_RECORD_PROBLEM, &p),
@@ -115,11 +120,9 @@ struct notification monitoring_describe_problem(const struct problem *p, unsigne
                 n.since_us = instant_wall_clock_us();
                 return n;
         }
-        size_t used = text_format(n.text, sizeof(n.text), "%s (%s)%s%s: %s", p->code,
-                                  problem_severity_name(p->severity), named ? "" : ", ", named ? "" : place,
-                                  p->cause);
-        if (used + strlen("; remedy: ") + strlen(p->remedy) < sizeof(n.text))
-                text_format(n.text + used, sizeof(n.text) - used, "; remedy: %s", p->remedy);
+        text_abridge(n.text, sizeof(n.text),
+                     PATH_FORMAT("%s (%s)%s%s: %s; remedy: %s", p->code, problem_severity_name(p->severity),
+                                 named ? "" : ", ", named ? "" : place, p->cause, p->remedy));
         return n;
 }
 
@@ -141,7 +144,7 @@ static void announce_problem(struct monitoring *mon, const struct problem *p, co
                 return;
         }
         record.confirmed = !cause;
-        if (write_problem_record(mon, record) < 0)
+        if (write_problem_record(mon, &record) < 0)
                 /* Without a record, the problem would be announced again on every call. Skip it; the next
                  * attempt is in a second. */
                 return;

@@ -56,7 +56,7 @@ static void fill(struct problem_list *list, size_t count, int64_t since_us)
         for (size_t i = 0; i < count; i++) {
                 struct problem p = {.code = "broken", .node = "a", .confirmed = true, .since_us = since_us};
                 text_format(p.object, sizeof(p.object), "disk %zu", i);
-                memset(p.cause, 'x', sizeof(p.cause) - 1);
+                memset(p.cause, 'x', UINT8_MAX);
                 assert_int_equal(problem_list_append(list, &p), 0);
         }
 }
@@ -231,6 +231,39 @@ static void test_the_recorded_loss_is_read(void **state)
         problem_list_free(&list);
 }
 
+static void test_the_recorded_long_texts_are_read(void **state)
+{
+        static const char sample[] = "\x00\x26\x00\x08\0\0\0\0\0\0\0\0"
+                                     "\x01k\0\0\0\x03why\x02"
+                                     "do\0\0\0\x0c"
+                                     "do all of it";
+        struct problem_list list = {0};
+
+        assert_int_equal(problem_list_decode(&list, (const uint8_t *)sample, sizeof(sample) - 1), 0);
+        assert_string_equal(list.item[0].cause, "why");
+        assert_string_equal(list.item[0].remedy, "do all of it");
+        problem_list_free(&list);
+}
+
+static void test_commands_arrive_even_if_the_report_is_full_of_long_texts(void **state)
+{
+        fill(&own[0], PROBLEM_REPORT_ENTRIES_MAX, 1);
+        for (struct problem *p = own[0].item; p < own[0].item + own[0].count; p++) {
+                text_format(p->cause, sizeof(p->cause), "%0700d; run 'drbdadm invalidate web'", 0);
+                problem_set_remedy(p, "%0700d; then run 'haven clear web'", 0);
+        }
+        run(40, PERFECT);
+        const struct problem_list *got = problem_exchange_peer_report(node[1], 0, now, MAX_AGE);
+        assert_non_null(got);
+        assert_int_equal(got->count, PROBLEM_REPORT_ENTRIES_MAX);
+        assert_string_equal(got->item[0].cause, own[0].item[0].cause);
+        assert_string_equal(got->item[0].remedy, own[0].item[0].remedy);
+        for (const struct problem *p = got->item; p < got->item + got->count; p++) {
+                assert_non_null(strstr(p->cause, "run 'drbdadm invalidate web'"));
+                assert_non_null(strstr(p->remedy, "then run 'haven clear web'"));
+        }
+}
+
 static void test_a_problem_of_several_reports_is_listed_once(void **state)
 {
         struct problem seen_by_b = {
@@ -270,6 +303,9 @@ int main(void)
                                                 tear_down),
                 cmocka_unit_test(test_the_recorded_report_is_read),
                 cmocka_unit_test(test_the_recorded_loss_is_read),
+                cmocka_unit_test(test_the_recorded_long_texts_are_read),
+                cmocka_unit_test_setup_teardown(test_commands_arrive_even_if_the_report_is_full_of_long_texts,
+                                                set_up, tear_down),
                 cmocka_unit_test(test_a_problem_of_several_reports_is_listed_once),
         };
 

@@ -232,9 +232,28 @@ static void test_every_code_has_its_type(void **state)
         assert_int_equal(problem_type_of("of-a-later-release")->incident, INCIDENT_SEPARATE);
 }
 
+static void test_the_command_at_the_end_of_a_long_text_is_kept(void **state)
+{
+        for (int length = 200; length < 2000; length++) {
+                problem_set_remedy(problem_raise(&to, &broken,
+                                                 "disk %0*d. Then run 'drbdadm invalidate web' here", length,
+                                                 0),
+                                   "see 'ls %0*d'; run 'haven clear web'", length, 0);
+                finish(1);
+                const struct problem *p = &report.item[0];
+                assert_memory_equal(p->cause, "disk 000", 8);
+                assert_non_null(strstr(p->cause, " Then run 'drbdadm invalidate web' here"));
+                assert_true(length > 500 || !strstr(p->cause, "[...]"));
+                assert_true(strstr(p->remedy, "0'; run 'haven clear web'") ||
+                            strcmp(p->remedy, "see [...] run 'haven clear web'") == 0);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test_setup_teardown(test_the_command_at_the_end_of_a_long_text_is_kept, set_up,
+                                                tear_down),
                 cmocka_unit_test_setup_teardown(
                         test_a_condition_is_confirmed_after_its_delay_and_ends_when_it_is_not_raised, set_up,
                         tear_down),
