@@ -57,6 +57,10 @@ These commands run a job on only one node at a time. _applications.md_ has examp
 	If another program already holds the lock, *haven lock* exits without running _COMMAND_. With *--wait*, it waits for up to a number of
 	seconds or a duration such as _5m_. A nonzero time is raised to at least one second, because even a free lock takes time to grant.
 
+	Without *--wait*, it also exits if another node has the lock's _turn_, because that node has probably run the same job. A node gets the
+	turn when it acquires the lock while no other node has the turn, and keeps it until 90 s after its last acquisition. A job that runs
+	every minute therefore stays on one node, and is skipped once if that node fails. *--wait 0* ignores the turn, and does not wait.
+
 	When the lock is revoked, or this node leaves the cluster, hangs or loses contact, _COMMAND_ is terminated as with *haven run*, before
 	the lock is granted to another program.
 
@@ -65,7 +69,7 @@ These commands run a job on only one node at a time. _applications.md_ has examp
 
 	_COMMAND_ receives the environment variables *HAVEN_LOCK* (the lock name) and *HAVEN_TOKEN*, which increases with each grant.
 
-	*--user* and the exit statuses are as for *haven run*. A lock that another program holds counts as a conflict.
+	*--user* and the exit statuses are as for *haven run*. A lock that another program holds, or another node's turn, counts as a conflict.
 
 	*haven lock* is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5).
 

@@ -298,6 +298,9 @@ a failure. *haven lock* and *haven run* send this request if they cannot create 
 After these commands have killed a job, they send { *killed*: "@_NAME_ _PROGRAM_" } on a separate connection, and havend logs the event
 *program-killed*. Root can name a group instead of @_NAME_.
 
+The response to { *turn*: "_NAME_" } on a separate connection is { ok, node }. *node* is the other node that has the lock's turn
+(*haven-run*(8)), or "". havend grants a lock regardless of the turn.
+
 A lock expires unless havend keeps renewing it. The expiry time is published only in shared memory, from which *haven_lock()* of libhaven
 reads it. If havend hangs, a program that uses only the socket might continue after its lock has expired, so it should send *token* with
 each write; see _applications.md_.

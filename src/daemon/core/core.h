@@ -680,8 +680,8 @@ void core_locks_close(struct core *core);
 void core_locks_ensure_socket(struct core *core);
 /* Carries out an action of the state machine that concerns a lock. */
 void core_locks_execute_action(struct core *core, const struct cluster_action *action);
-/* For each client that is waiting for a lock, sends a notification if the lock's holder has changed. */
-void core_locks_notify_waiters(struct core *core);
+/* Records the changes of the locks' holders, and sends them to the waiting clients. */
+void core_locks_update(struct core *core);
 /* Returns whether the cluster lock has been taken away from the local program that held it. Even then,
  * another program may not be able to acquire the lock yet. */
 bool core_lock_is_revoked(const struct core *core, uint32_t id);

@@ -321,7 +321,7 @@ void core_dispatch_event(struct core *core, const struct cluster_event *event)
         core_pill_update(core);
         core_web_update(core);
         if (!core->exiting) {
-                core_locks_notify_waiters(core);
+                core_locks_update(core);
                 core_watch_update(core);
                 core_group_uptime_update(core);
                 update_fencing(core);

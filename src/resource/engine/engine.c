@@ -689,6 +689,7 @@ enum engine_progress engine_get_progress(const struct engine *e, int group)
 void engine_report_problems(struct engine *e, const struct problem_sink *to)
 {
         socket_monitor_report_problems(&e->context, to);
+        sentinel_monitor(&e->context, to);
         prerequisites_check_users(&e->check_users, &e->context, to);
         for (size_t g = 0; g < e->group_count; g++) {
                 const struct config_group *group = &e->context.setup.config->group[g];

@@ -102,6 +102,9 @@ struct resource_context {
         struct {
                 char program[512]; /* "" if havend is not a systemd unit. */
                 struct action *start;
+                bool is_needed;
+                instant next_start;            /* The earliest time at which sentinel_monitor() starts it. */
+                char failure[128];             /* Why the last start failed, or "". */
         } sentinel;                            /* See sentinel.h. */
         struct socket_monitor *socket_monitor; /* NULL until a program runs (hang/monitor.h). */
         uint64_t last_run;

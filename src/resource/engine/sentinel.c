@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/path.h"
+#include "base/problem/types.h"
 #include "base/text.h"
 #include "config/resource/freeze.h"
 #include "resource/engine/exec/program.h"
@@ -13,7 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define START_TIMEOUT span_s(60)
+#define START_TIMEOUT  span_s(60)
+#define RETRY_INTERVAL span_s(5)
 
 /* An inner instance of a promotable resource runs on every node. */
 static bool is_watched(const struct resource *r)
@@ -40,10 +42,8 @@ static void on_started(void *user, const struct action_result *result)
         struct resource_context *context = user;
 
         context->sentinel.start = NULL;
-        if (!action_succeeded(result) && !has_unit())
-                log_warning(
-                        "cannot start haven-sentinel, so the services would keep running if havend hung: systemd-run %s",
-                        result->text);
+        text_copy(context->sentinel.failure, sizeof(context->sentinel.failure),
+                  action_succeeded(result) ? "" : result->text);
 }
 
 static void start_sentinel(struct resource_context *context)
@@ -68,8 +68,10 @@ static void start_sentinel(struct resource_context *context)
                                                .cgroup = "",
                                                .timeout = START_TIMEOUT};
 
+        context->sentinel.is_needed = true;
         if (context->sentinel.start || has_unit())
                 return;
+        context->sentinel.next_start = instant_add(instant_now(), RETRY_INTERVAL);
         text_format(pid, sizeof(pid), "%d", getppid());
         text_format(unit, sizeof(unit), "--unit=haven-sentinel-%s", pid);
         int error = action_run(context->setup.loop, &request, on_started, context, &context->sentinel.start);
@@ -131,4 +133,20 @@ void sentinel_remove_program(const struct resource *r)
 
         if (is_watched(r))
                 unlink(format_path(r, path));
+}
+
+void sentinel_monitor(struct resource_context *context, const struct problem_sink *to)
+{
+        if (!context->sentinel.is_needed || has_unit())
+                return;
+        if (context->sentinel.failure[0]) {
+                struct problem_sink about = *to;
+                about.object = PATH_FORMAT("node %s", to->node);
+                problem_raise(
+                        &about, &problem_sentinel_not_running,
+                        "the services on %s would keep running if havend hung, because haven-sentinel cannot start: systemd-run %s",
+                        to->node, context->sentinel.failure);
+        }
+        if (instant_reached(to->now, context->sentinel.next_start))
+                start_sentinel(context);
 }

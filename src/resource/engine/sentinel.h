@@ -2,6 +2,7 @@
  * (daemon/supervisor/sentinel_main.c). The functions do nothing unless havend is a systemd unit. */
 #pragma once
 
+struct problem_sink;
 struct resource;
 struct resource_context;
 
@@ -19,3 +20,5 @@ void sentinel_add_program(struct resource *r, const char *cgroup);
 /* Does the same for a NULL-terminated list of directories. */
 void sentinel_add_cgroups(struct resource *r, const char *const *cgroups);
 void sentinel_remove_program(const struct resource *r);
+/* Starts haven-sentinel again if its unit was stopped, and raises a problem if that fails. */
+void sentinel_monitor(struct resource_context *context, const struct problem_sink *to);

@@ -118,9 +118,10 @@ const struct command cli_commands[] = {
         {"lock", "NAME COMMAND...", 2, 1024, BIT(OPTION_WAIT_FOR_LOCK) | RUN_AND_LOCK_OPTIONS,
          "run a command while holding a cluster-wide lock",
          "Acquires the lock NAME, runs COMMAND, and releases the lock when COMMAND exits. Locks need no\n"
-         "configuration. If the lock is already held, COMMAND is not run, unless --wait is given. If this\n"
-         "node loses its lease, COMMAND is killed before another node can acquire the lock. COMMAND gets the\n"
-         "environment variables HAVEN_LOCK and HAVEN_TOKEN, a number that increases with each acquisition.\n\n"
+         "configuration. Unless --wait is given, COMMAND is not run if the lock is held, or if another node\n"
+         "has acquired it within 90 s. If this node loses its lease, COMMAND is killed before another node can\n"
+         "acquire the lock. COMMAND gets the environment variables HAVEN_LOCK and HAVEN_TOKEN, a number that\n"
+         "increases with each acquisition.\n\n"
          "Exit status: the exit status of COMMAND; 124 if the lock was lost; 125 if COMMAND was not run.\n\n"
          "  haven lock nightly -- /usr/local/bin/report --mail\n"
          "  haven lock --wait 300 schema -- ./migrate\n",

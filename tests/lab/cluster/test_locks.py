@@ -2,6 +2,7 @@
 import os
 import random
 import signal
+import socket
 import subprocess
 import sys
 
@@ -58,6 +59,33 @@ def test_two_on_one_node_have_it_one_after_the_other(pair, tmp_path):
     tokens = [int(token) for token in words[1::4]]
     assert words[0::4] == ["begin"] * 6 and words[2::4] == ["end"] * 6 and words[1::4] == words[3::4], words
     assert tokens == sorted(set(tokens)), tokens
+
+
+def test_short_job_runs_on_one_node(pair, tmp_path):
+    c = pair()
+    log = tmp_path / "log"
+
+    def job(node, *options):
+        wait_for(lambda: not locks(c, "alpha") and not locks(c, "beta"), 30, "the lock is free")
+        return lock(c, node, "-E", "75", *options, "job", "--", "sh", "-c", "echo %s >>%s" % (node, log)).returncode
+
+    assert [job("alpha"), job("beta"), job("alpha"), job("beta", "--wait", "60"), job("beta"), job("alpha")] == [0, 75, 0, 0, 75, 0]
+    assert log.read_text().split() == ["alpha", "alpha", "beta", "alpha"]
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(30)
+        connection.connect(c["beta"].run_dir + "/locks.sock")
+        connection.sendall(b'{"turn":"job"}\n')
+        assert connection.recv(100) == b'{"ok":true,"node":"alpha"}\n'
+
+
+@pytest.mark.simulated
+def test_turn_of_a_node_ends(cluster):
+    c = cluster()
+    c.start()
+    assert lock(c, "alpha", "--wait", "60", "job", "--", "true").returncode == 0
+    wait_for(lambda: not locks(c, "beta"), 30, "the lock is free")
+    assert lock(c, "beta", "job", "--", "true").returncode == 125
+    wait_for(lambda: lock(c, "beta", "job", "--", "true").returncode == 0, 120, "beta runs the job", 10)
 
 
 def test_wrong_words_are_told(pair):

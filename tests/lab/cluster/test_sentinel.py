@@ -2,7 +2,7 @@
 import os
 import signal
 
-from lab import now, wait_for
+from lab import health, now, wait_for
 from lab.events import told
 from lab.haven import process_text
 from lab.pauses import lasts
@@ -59,16 +59,21 @@ def test_sentinel_runs_before_the_first_failover(servers):
         wait_sentinel(node)
 
 
-def test_stopped_sentinel_returns_with_the_services(servers):
+def test_stopped_sentinel_returns_or_is_reported(servers):
     c = servers(arbiter="ping", groups=[GROUP % ("alpha, beta", "")])
-    beta = c["beta"]
     c.start()
     c.move_when_fit("web", "alpha")
-    wait_sentinel(beta)
-    beta.sh("systemctl stop 'haven-sentinel-*'")
-    assert not beta.machine.pids("haven-sentinel")
-    c.move_when_fit("web", "beta")
-    wait_sentinel(beta)
+    for node in c.running():
+        wait_sentinel(node)
+        before = node.machine.pids("haven-sentinel")
+        node.sh("systemctl stop 'haven-sentinel-*'")
+        wait_sentinel(node)
+        assert node.machine.pids("haven-sentinel") != before
+    c["alpha"].sh("mount --bind /usr/bin/false /usr/bin/systemd-run; systemctl stop 'haven-sentinel-*'")
+    health.wait_problem(c, "sentinel-not-running", node="alpha")
+    c["alpha"].sh("umount /usr/bin/systemd-run")
+    wait_sentinel(c["alpha"])
+    health.wait_cleared(c, "sentinel-not-running")
 
 
 def test_programs_stay_silent_while_havend_wakes_after_a_failover(servers):

@@ -10,7 +10,7 @@
  *     {"ok": false, "error": "..."}                           havend then closes the connection
  *
  * On a separate connection, {"confine": "@backup"} moves the calling process into the cgroup of that lock, or
- * of a group (run_cgroup.h).
+ * of a group (run_cgroup.h). {"turn": "backup"} asks whether another node has just had the lock (lock_turns.c).
  *
  * Each holder gets a new epoch, even on the same node, so that a storage system can tell holders apart.
  * lock_ownership.c grants and releases the locks. */
@@ -222,6 +222,12 @@ static void log_killed_job(struct lock_client *c, const char *job)
         close_client(c);
 }
 
+static void send_turn(struct lock_client *c, const char *name)
+{
+        send_json(c, json_pack("{s:b, s:s}", "ok", 1, "node", core_locks_find_other_turn(c->locks, name)));
+        close_client(c);
+}
+
 static void handle_request(struct lock_client *c, const char *line, size_t n)
 {
         const char *name = "", *token = "";
@@ -233,6 +239,8 @@ static void handle_request(struct lock_client *c, const char *line, size_t n)
                 move_client_to_cgroup(c, name);
         else if (!c->name[0] && json_unpack(json, "{s:s !}", "killed", &name) == 0)
                 log_killed_job(c, name);
+        else if (!c->name[0] && json_unpack(json, "{s:s !}", "turn", &name) == 0)
+                send_turn(c, name);
         else if (json_unpack(json, "{s:s, s?:s, s?:I !}", "lock", &name, "token", &token, "grace", &grace) !=
                  0)
                 core_locks_reject_client(
@@ -346,8 +354,9 @@ static const char *lock_owner_name(const struct core *core, const char *name)
         return "";
 }
 
-void core_locks_notify_waiters(struct core *core)
+void core_locks_update(struct core *core)
 {
+        core_locks_update_turns(core->locks);
         for (struct lock_client *c = core->locks->first; c; c = c->next) {
                 const struct local_lock *lock =
                         c->name[0] ? core_locks_find_held(core->locks, text_hash(c->name)) : NULL;

@@ -1,4 +1,5 @@
-/* The state of the lock server, shared by locks.c (client connections) and lock_ownership.c (held locks). */
+/* The state of the lock server, shared by locks.c (client connections), lock_ownership.c (held locks) and
+ * lock_turns.c. */
 #pragma once
 
 #include "daemon/core/core.h"
@@ -37,6 +38,14 @@ struct local_lock {
         bool killed; /* the processes in its cgroup have been sent SIGKILL */
 };
 
+struct lock_turn {
+        uint32_t id; /* the hash of the name without LOCK_NAME_PREFIX */
+        char node[NAME_SIZE];
+        instant end;
+        struct epoch epoch; /* of the latest grant to any node */
+        instant seen_at;    /* when the lock was last in use */
+};
+
 struct lock_server {
         struct core *core;
         uv_pipe_t *server; /* freed by its close callback */
@@ -50,6 +59,7 @@ struct lock_server {
                 uint32_t id;
                 instant at;
         } last_logged[CLUSTER_LOCKS_MAX]; /* when each lock's acquisition was last logged */
+        struct lock_turn turn[8 * CLUSTER_LOCKS_MAX];
 };
 
 /* locks.c */
@@ -67,3 +77,8 @@ struct local_lock *core_locks_find_held(struct lock_server *l, uint32_t id);
  * carries the epoch in which the lock was granted. */
 void core_locks_post_event(struct lock_server *l, const struct local_lock *lock,
                            enum cluster_event_type kind);
+
+/* lock_turns.c */
+void core_locks_update_turns(struct lock_server *l);
+/* Returns the name of the node that has the lock's turn, or "" if no other node has it. */
+const char *core_locks_find_other_turn(struct lock_server *l, const char *name);

@@ -70,6 +70,7 @@ struct run_context {
         instant grace_end;
         bool had_to_kill; /* the command was still running when the group or lock was lost */
         int conflict_status;
+        bool takes_turns; /* `haven lock` without --wait */
 };
 
 /* --- Descendants --- */
@@ -922,6 +923,26 @@ static span query_failure_timeout(const char *directory)
                 json_get_integer(json_object_get(json_object_get(answer, "view"), "speed"), "dead_us"));
 }
 
+/* Returns true, and explains it, if another node has just had the lock, and so has probably run the same job. A
+ * havend of an earlier release rejects the request. */
+static bool is_turn_of_other_node(const struct run_context *r, const char *directory)
+{
+        if (!r->takes_turns)
+                return false;
+        json_auto_t *answer = cli_send_quietly(PATH_FORMAT("%s/" PATH_LOCKS_SOCKET, directory), "turn",
+                                               r->name + 1, CLI_QUIET_REQUEST_TIMEOUT_S);
+        const char *node = json_get_string(answer, "node");
+        if (!node[0] || !run_node_has_lease(directory))
+                return false;
+        if (isatty(STDERR_FILENO))
+                cli_fail(
+                        "node %s has just acquired lock %s, so the command was not run; add --wait 1m to run it too",
+                        node, r->name + 1);
+        cli_result_set("code", json_string("conflict"));
+        cli_result_set("error", json_sprintf("node %s has just acquired lock %s", node, r->name + 1));
+        return true;
+}
+
 /* Tries to acquire the lock until the deadline `due`, and then runs the command. If another program holds the
  * lock, gives up at once unless `waits` is set. Returns the exit status. */
 static int acquire_lock_and_run(struct run_context *r, const char *directory, bool waits, instant due)
@@ -929,10 +950,14 @@ static int acquire_lock_and_run(struct run_context *r, const char *directory, bo
         struct haven_role here;
         bool is_deadline_final = waits;
 
+        /* Even a request would make the job on the other node find the lock held. */
+        if (is_turn_of_other_node(r, directory))
+                return r->conflict_status;
         for (;;) {
                 int error = run_refresh_ownership(r);
                 if (r->role.state == HAVEN_ACTIVE)
-                        return run_supervise_command(r, directory, -1);
+                        return is_turn_of_other_node(r, directory) ? r->conflict_status
+                                                                   : run_supervise_command(r, directory, -1);
                 if (r->role.state == HAVEN_AWAY &&
                     !error) { /* The lock was granted, but was lost before the command started. */
                         haven_unlock(r->haven, r->name + 1);
@@ -975,6 +1000,7 @@ enum cli_status command_lock(const struct command *command, const struct argumen
         if (!cli_get_run_dir(a->socket, directory, sizeof(directory)) || !run_context_open(&r, directory))
                 return CLI_PROGRAM_NOT_RUN;
         bool waits = timeout.us > 0;
+        r.takes_turns = !wait;
         instant due = instant_add(instant_now(),
                                   waits ? span_max(timeout, GRANT_TIMEOUT_MIN) : LEADER_ELECTION_TIMEOUT);
         int status = acquire_lock_and_run(&r, directory, waits, due);

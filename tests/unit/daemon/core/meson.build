@@ -1,5 +1,6 @@
 test('core-locks', executable('test-core-locks', 'locks_test.c', '../../../../src/daemon/core/control/locks.c',
                               '../../../../src/daemon/core/control/lock_ownership.c',
+                              '../../../../src/daemon/core/control/lock_turns.c',
                               '../../../../src/daemon/core/control/run_cgroup.c', include_directories: inc,
                               dependencies: [state, cluster, config, heartbeat, vip, resource, monitor, disk, fence, api,
                                              libhaven_dep, cmocka]), suite: 'unit')
