@@ -226,7 +226,7 @@ entries. Backup files, different contents, and paths whose *same-path-differs* i
 release.
 
 *haven copy* lists the differences in the given paths, or in all, asks, and makes the other nodes equal to this one. It also removes files
-that this node lacks, so after a failover, first run *haven copy --if-missing* on the former node. The command shows changed lines only of
+that this node lacks, with the exception under *--yes*. The command shows changed lines only of
 files that every user can read on both nodes. If it has changed a unit file or a drop-in, it runs *systemctl daemon-reload* on the nodes
 involved. It reloads no service. The command needs root and the connection of *haven-apply*(8).
 
@@ -246,10 +246,12 @@ The command changes nothing in these cases:
 	Only shows the differences.
 
 *-y*, *--yes*
-	Does not ask, and shows no contents. Use this option in hooks.
+	Does not ask, and shows no contents. Use this option in hooks. A file is removed only if this node had it after an earlier copy. Any
+	other file, such as one that the former node got before a failover, stays; the command names it, copies the rest, and exits with 1.
 
 *--force*
 	Also replaces the files of the node on which the group runs. The option is not needed if a group that lists the path runs on this node.
+	With *--yes*, it also removes the files that this node never had.
 
 *--if-missing*
 	Only creates the files that a node lacks, also on the active node. Nothing is replaced or removed.

@@ -4,7 +4,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
                         zstd]
   admin_lib = static_library(
     'admin', 'admin.c', 'change/apply.c', 'change/edit.c', 'change/named_files.c', 'change/prediction.c', 'change/verification.c',
-    'copy/command.c', 'copy/plan.c', 'copy/projects.c', 'copy/receive.c', 'copy/units.c',
+    'copy/command.c', 'copy/plan.c', 'copy/projects.c', 'copy/receive.c', 'copy/record.c', 'copy/units.c',
     'channel.c', 'config_files.c', 'file_access.c', 'history.c', 'install.c', 'mask_secrets.c', 'remove_node.c', 'rotate_key.c',
     'server.c', 'session.c', 'snapshot.c', 'support_report.c', 'sync.c', 'teardown.c', 'version_store.c', '../../resource/engine/prerequisites_probe.c',
     '../cli/check/compose.c', '../cli/check/obstacles.c', '../cli/check/volume.c', '../cli/goal.c',

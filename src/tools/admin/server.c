@@ -15,6 +15,7 @@
 #include "tools/admin/config_files.h"
 #include "tools/admin/copy/projects.h"
 #include "tools/admin/copy/receive.h"
+#include "tools/admin/copy/record.h"
 #include "tools/admin/file_access.h"
 #include "tools/admin/install.h"
 
@@ -258,7 +259,21 @@ static json_t *handle_read_path_request(struct server *s, const json_t *request,
                 json_decref(file_tree_take_member(tree, "capability"));
                 json_decref(file_tree_take_member(tree, "labels"));
         }
-        return json_pack("{s:o, s:o}", "tree", tree, "parents", file_access_describe_existing_parents(path));
+        return json_pack("{s:o, s:o, s:o}", "tree", tree, "parents",
+                         file_access_describe_existing_parents(path), "deleted",
+                         copy_record_find_deleted(s->options->state_dir, path, tree));
+}
+
+static json_t *handle_record_path_request(struct server *s, const json_t *request,
+                                          char why[static ADMIN_ERROR_SIZE])
+{
+        const char *path = json_get_string(request, "path");
+        json_auto_t *tree = copy_read_listed_path(s->options, path, why);
+
+        if (!tree ||
+            !copy_record_update(s->options->state_dir, path, tree, json_get_bool(request, "partial"), why))
+                return NULL;
+        return json_object();
 }
 
 static json_t *handle_stage_path_request(struct server *s, const json_t *request,
@@ -346,6 +361,7 @@ static const struct operation {
         {"commit-paths", true, handle_commit_paths_request},
         {"undo-paths", true, handle_undo_paths_request},
         {"keep-paths", true, handle_keep_paths_request},
+        {"record-path", true, handle_record_path_request},
         {"image", false, handle_image_request},
 };
 

@@ -195,7 +195,7 @@ def test_administration(cluster):
     alpha, command = c.machine("alpha"), (haven_program(), "-s", c["alpha"].socket)
     c.haven("standby", "--wait", "beta")
     trace = Trace(c["beta"])
-    alpha.run(*command, "copy", "--yes")
+    alpha.run(*command, "copy", "--yes", "--force")
     alpha.run("sh", "-c", "cat >/run/new.conf", input=c.text.replace("failback = manual", "failback = auto"))
     alpha.run(*command, "apply", "/run/new.conf")
     sessions = administration_sessions(c, trace)
@@ -219,8 +219,8 @@ def test_undone_copy(cluster):
     alpha.run("sh", "-c", scenes.CAPABILITY + "/mnt/app/main.conf")
     trace = Trace(c["beta"])
     with scenes.immutable(c.machine("beta"), "/mnt/app/stray"):
-        assert "nothing was changed" in alpha.run(*command, "copy", "--yes", check=False).stderr
-    alpha.run(*command, "copy", "--yes")
+        assert "nothing was changed" in alpha.run(*command, "copy", "--yes", "--force", check=False).stderr
+    alpha.run(*command, "copy", "--yes", "--force")
     save_sessions("admin-undo", "'haven copy' of a file with a capability, which first fails because 'stray' is immutable.", c, trace)
 
 

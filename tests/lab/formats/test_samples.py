@@ -135,6 +135,17 @@ def test_a_copy_is_undone_or_kept_as_requested(cluster):
         "conf.d", "link", "main.conf", "main.conf", "cap_net_bind_service=ep"]
 
 
+def test_copied_names_are_recorded(cluster):
+    c = scenes.administered_pair(cluster)
+    record = pathlib.Path(c["beta"].state_dir, "copied.json")
+    record.write_text('{"/mnt/app":true,"/mnt/app/gone":true,"/mnt/other":true}')
+    with administration_of_beta(c) as client:
+        for partial, deleted in (b"true", {"/mnt/app/gone": True}), (b"false", {}):
+            assert client.ask(b'{"op":"record-path","path":"/mnt/app","partial":%s}' % partial) == {}
+            assert client.ask(b'{"op":"read-path","path":"/mnt/app"}')["deleted"] == deleted
+    assert record.read_text() == '{"/mnt/app":true,"/mnt/app/stray":true,"/mnt/other":true}'
+
+
 @pytest.mark.parametrize("word, status", [("fence-peer", 4), ("split-brain", 0)])
 def test_drbd_handler_exits_with_the_reply(tmp_path, word, status):
     sample, path = dict(recordings.load("4301bd2a/drbd-handler.txt")), str(tmp_path / "handler")

@@ -27,7 +27,7 @@ def test_differences_are_reported_shown_and_copied(cluster):
     shown = s.copy("--dry-run")
     assert "-workers 4\n      +workers 8" in shown and "-key" not in shown
     assert "beta: change the owner of /mnt/job" in shown
-    result = json.loads(s.copy("--yes", "--json", "/mnt/app/"))
+    result = json.loads(s.copy("--yes", "--force", "--json", "/mnt/app/"))
     assert {d["path"].removeprefix("/mnt/app/"): d["change"] for d in result["differences"]} == {
         "main.conf": "content", "key": "content", "empty": "mode", "link": "content", "conf.d": "type", "conf.d/a": "remove",
         "stray": "remove", "binary": "type", "binary/x": "remove"}
@@ -50,6 +50,26 @@ def test_a_path_that_no_node_has_is_reported(cluster):
     assert len(health.problems(s.c["alpha"].status(), "same-path-missing")) == 1
     s.sh("beta", "touch mistyped")
     health.wait_cleared(s.c, "same-path-missing")
+
+
+def test_hook_removes_only_what_was_deleted_on_its_node(cluster):
+    s = Site(cluster, settings="failback = manual  address 10.77.0.111/24 { }")
+    s.copy("--yes")
+    s.sh("alpha", "echo only | tee app/local.conf >app/conf.d/local; sync -f .")
+    s.c.power_cut("alpha")
+    s.c.wait_group("web", "beta")
+    s.c.power_on("alpha")
+    s.c.wait_node("alpha", "online")
+    s.sh("beta", "echo renewed >app/key; rm -r app/binary app/conf.d; echo file >app/conf.d")
+    assert "alpha may have the only copy of" in s.copy("--yes", node="beta", status=1)
+    assert s.sh("alpha", "cd app; test ! -e binary; test ! -e conf.d/a; cat key local.conf conf.d/local") == "renewed\nonly\nonly\n"
+    s.copy("--yes", "--force", node="beta")
+    assert s.equal()
+
+    # A deletion that has been passed on does not apply to a new file of that name.
+    s.sh("alpha", "echo again >app/binary")
+    assert "/mnt/app/binary" in s.copy("--yes", node="beta", status=1)
+    assert s.sh("alpha", "cat app/binary") == "again\n"
 
 
 def test_the_files_of_an_editor_or_an_upgrade_are_no_difference(cluster):
@@ -110,11 +130,11 @@ def test_an_ignored_file_in_an_obsolete_directory_is_found_before_any_change(clu
     s.sh("beta", "mkdir -p app/7.4/fpm; echo old >app/7.4/fpm/php.ini.dpkg-old")
     s.sh("alpha", "mv app/main.conf app/new.conf; echo renewed >app/key")
     before = s.sh("beta", DESCRIBE)
-    said = s.copy("--yes", status=1)
+    said = s.copy("--yes", "--force", status=1)
     assert s.sh("beta", DESCRIBE) == before
     assert "/mnt/app/7.4/fpm/php.ini.dpkg-old" in said and "nothing was changed" in said
     s.sh("beta", "rm app/7.4/fpm/php.ini.dpkg-old")
-    s.copy("--yes")
+    s.copy("--yes", "--force")
     assert s.equal()
 
 

@@ -208,6 +208,20 @@ static bool check_replaceable(const struct copy *c, int node, const char *path, 
                 name, path, path, name);
 }
 
+/* Nobody reviews what a hook removes, so a hook passes on only the deletions that were made on this node. */
+static void keep_foreign_files(struct copy *c, const struct copy_side *to, const char *path, json_t *tree)
+{
+        if (!json_get_bool(c->args, "yes") || json_get_bool(c->args, "force"))
+                return;
+        const char *kept =
+                copy_plan_keep_foreign(to, json_object_get(json_object_get(c->trees, path), "deleted"), tree);
+        if (kept)
+                admin_fail(
+                        c->unfinished,
+                        "%s\n%s may have the only copy of %s, and keeps it; run 'haven copy --if-missing %s' there, or add --force to remove it",
+                        c->unfinished, to->node, kept, path);
+}
+
 static bool compare_with_node(struct copy *c, int node, const char *path, char why[static ADMIN_ERROR_SIZE])
 {
         const struct copy_side from = get_side(c, c->session->self, json_object_get(c->trees, path)),
@@ -218,6 +232,7 @@ static bool compare_with_node(struct copy *c, int node, const char *path, char w
         if (!to.tree)
                 return false;
         json_auto_t *tree = copy_plan_tree(&from, &to, json_get_bool(c->args, "if_missing"));
+        keep_foreign_files(c, &to, path, tree);
         json_object_foreach(tree, name, entry)
         {
                 if (!json_equal(entry, json_object_get(to.tree, name)))
@@ -417,6 +432,26 @@ static bool replace_on_nodes(struct copy *c, char why[static ADMIN_ERROR_SIZE])
         return true;
 }
 
+/* A node that cannot record its names, such as one of an earlier release, merely passes on fewer deletions. */
+static void record_on_nodes(struct copy *c)
+{
+        struct admin_session *s = c->session;
+        bool is_partial = c->unfinished[0] || json_get_bool(c->args, "if_missing");
+        char ignored[ADMIN_ERROR_SIZE];
+        const char *path;
+        json_t *unused;
+
+        json_object_foreach(c->trees, path, unused)
+        {
+                for (int i = 0; i < s->count; i++)
+                        if (s->node[i].online && is_shared_with(c, i, path, false))
+                                (void)admin_session_request(s, i,
+                                                            json_pack("{s:s, s:s, s:b}", "op", "record-path",
+                                                                      "path", path, "partial", is_partial),
+                                                            ignored);
+        }
+}
+
 /* Compares the nodes in a new session. Writes a digest of everything that was compared. */
 static bool begin_copy(struct copy *c, const char *run_dir, bool lock,
                        uint8_t digest[static crypto_generichash_BYTES], char why[static ADMIN_ERROR_SIZE])
@@ -502,8 +537,10 @@ bool admin_copy_main(const char *run_dir, const json_t *a, char why[static ADMIN
         bool differs = json_array_size(c.differences) > 0;
         if (good && differs && !dry_run)
                 good = replace_on_nodes(&c, why);
-        if (good && !dry_run)
+        if (good && !dry_run) {
+                record_on_nodes(&c);
                 send_images(&c);
+        }
         if (good && json) {
                 json_auto_t *result = json_pack("{s:b, s:O, s:O}", "changed", differs && !dry_run,
                                                 "differences", c.differences, "saved", c.saved);

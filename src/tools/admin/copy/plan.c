@@ -40,6 +40,33 @@ json_t *copy_plan_tree(const struct copy_side *from, const struct copy_side *to,
         return tree;
 }
 
+static void keep_with_directories(const json_t *from, const char *name, json_t *tree)
+{
+        const char *parent = PATH_FORMAT("%.*s", (int)(strrchr(name, '/') - name), name);
+
+        if (json_object_get(from, parent) &&
+            !json_has_string(json_object_get(tree, parent), "type", "directory"))
+                keep_with_directories(from, parent, tree);
+        if (json_object_set(tree, name, json_object_get(from, name)) != 0)
+                abort();
+}
+
+const char *copy_plan_keep_foreign(const struct copy_side *to, const json_t *deleted, json_t *tree)
+{
+        const char *name, *kept = NULL;
+        json_t *entry;
+
+        json_object_foreach(to->tree, name, entry)
+        {
+                if (json_object_get(tree, name) || json_object_get(deleted, name))
+                        continue;
+                keep_with_directories(to->tree, name, tree);
+                if (!kept || !json_has_string(entry, "type", "directory"))
+                        kept = name;
+        }
+        return kept;
+}
+
 /* Returns whether the entry has one of the permissions `read`, and each directory of the tree above it one of
  * `search`. */
 static bool is_readable(const json_t *tree, const char *path, mode_t read, mode_t search)

@@ -14,6 +14,9 @@ struct copy_side {
 
 /* Returns the tree that `to` gets. With `only_missing`, that node keeps all its entries. */
 json_t *copy_plan_tree(const struct copy_side *from, const struct copy_side *to, bool only_missing);
+/* Adds to `tree` the entries of `to` that are not among the `deleted` names, {NAME: true}, with their directories.
+ * Returns one of these entries, preferably not a directory, or NULL. */
+const char *copy_plan_keep_foreign(const struct copy_side *to, const json_t *deleted, json_t *tree);
 /* Fails if `to` cannot take the tree without dropping an attribute or exposing a file. */
 bool copy_plan_check(const struct copy_side *from, const struct copy_side *to, json_t *tree,
                      char why[static ADMIN_ERROR_SIZE]);
