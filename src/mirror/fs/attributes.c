@@ -1,13 +1,15 @@
-/* Decides which security attributes are replicated, reports the others, and clears file flags that block
+/* Decides which extended attributes are replicated, reports the others, and clears file flags that block
  * changes on a replica. */
 #include "mirror/fs/attributes.h"
 
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "mirror/backlog.h"
 #include "mirror/fs/entry.h"
 #include "mirror/mirror.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <stdatomic.h>
@@ -17,10 +19,12 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define PROBLEM_CODE "mirror-attributes-not-replicated"
+#define PROBLEM_CODE   "mirror-attributes-not-replicated"
+#define TOO_LARGE_CODE "mirror-attributes-too-large"
 /* The maximum number of files that `haven mirror list` shows for unreplicated security attributes. With
  * SELinux, every file has such an attribute. */
 #define REPORTED_FILES_MAX 1000
+#define USUAL_NAMES_SIZE   8192 /* The kernel allocates a buffer of the requested size for each call. */
 
 static enum mirror_security security_mode;
 /* The file system has refused an attribute: at all, and since the last full scan began. */
@@ -40,7 +44,31 @@ bool attributes_is_security(const char *name)
 
 bool attributes_is_replicated(const char *name)
 {
-        return security_mode == MIRROR_SECURITY_REPLICATE && attributes_is_security(name);
+        return text_starts_with(name, "user.") ||
+               TEXT_IS_ONE_OF(name, "security.capability", "system.posix_acl_access",
+                              "system.posix_acl_default") ||
+               (security_mode == MIRROR_SECURITY_REPLICATE && attributes_is_security(name));
+}
+
+static ssize_t list_names(int fd, const char *path, char *names, size_t size)
+{
+        return path ? llistxattr(path, names, size) : flistxattr(fd, names, size);
+}
+
+ssize_t attributes_list_names(int fd, const char *path, char names[static XATTR_LIST_MAX])
+{
+        static const char essential[] =
+                "security.capability\0system.posix_acl_access\0system.posix_acl_default";
+        ssize_t n = list_names(fd, path, names, USUAL_NAMES_SIZE);
+
+        if (n == -1 && errno == ERANGE)
+                n = list_names(fd, path, names, XATTR_LIST_MAX);
+        if (n != -1)
+                return n;
+        if (errno != E2BIG)
+                return errno == ENOTSUP ? 0 : -errno;
+        memcpy(names, essential, sizeof(essential));
+        return sizeof(essential);
 }
 
 int attributes_strip_security(const struct item *from, struct item *ret_item)
@@ -80,17 +108,36 @@ void attributes_ignore_local_labels(const struct item *published, struct item *i
         }
 }
 
-/* Returns true if the `n` bytes of attribute names from listxattr() include a security attribute, and updates
- * the file's entry in `haven mirror list`. */
-static bool check_xattr_names(const char *names, ssize_t n, const char *dir, const char *name)
+/* Returns true if tree_get_xattrs() leaves out an attribute. The arguments are those of attributes_list_names(). */
+static bool exceeds_limit(int fd, const char *path, const char *names, ssize_t n)
 {
+        size_t total = 0;
+
+        for (const char *at = names; n > 0 && at < names + n; at += strlen(at) + 1) {
+                if (!attributes_is_replicated(at))
+                        continue;
+                ssize_t size = path ? lgetxattr(path, at, NULL, 0) : fgetxattr(fd, at, NULL, 0);
+                total += size < 0 ? 0 : strlen(at) + 3 + (size_t)size;
+        }
+        return total > ITEM_EXTRA_MAX || (n > 0 && list_names(fd, path, NULL, 0) > XATTR_LIST_MAX);
+}
+
+/* Updates the entry of a file in `haven mirror list`. Returns true if the file has a security attribute. */
+static bool check_xattrs(int fd, const char *path, const char *dir, const char *name)
+{
+        char names[XATTR_LIST_MAX];
+        ssize_t n = attributes_list_names(fd, path, names);
         const char *found = NULL;
 
         for (const char *at = names; n > 0 && at < names + n && !found; at += strlen(at) + 1)
                 found = attributes_is_security(at) ? at : NULL;
         backlog_clear(BACKLOG_ATTRIBUTES, dir, name);
-        if (found && security_mode == MIRROR_SECURITY_REPORT &&
-            backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) < REPORTED_FILES_MAX)
+        if (exceeds_limit(fd, path, names, n))
+                backlog_set(
+                        BACKLOG_ATTRIBUTES, dir, name, BACKLOG_FAILED,
+                        "is replicated without some of its extended attributes and ACLs, which exceed 32 KiB");
+        else if (found && security_mode == MIRROR_SECURITY_REPORT && strcmp(name, ".") != 0 &&
+                 backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_SKIPPED) < REPORTED_FILES_MAX)
                 backlog_set(
                         BACKLOG_ATTRIBUTES, dir, name, BACKLOG_SKIPPED,
                         "is replicated without its attribute %s; set security-attributes = replicate to include it",
@@ -98,34 +145,25 @@ static bool check_xattr_names(const char *names, ssize_t n, const char *dir, con
         return found != NULL;
 }
 
-static bool check_security_xattrs(int fd, const char *dir, const char *name)
+static bool check_xattrs_at(int fd, const char *dir, const char *name)
 {
-        char names[8192];
-        ssize_t n = llistxattr(PATH_FORMAT("/proc/self/fd/%d/%s", fd, name), names, sizeof(names));
-
-        return check_xattr_names(names, n, dir, name);
+        return check_xattrs(-1, PATH_FORMAT("/proc/self/fd/%d/%s", fd, name), dir, name);
 }
 
 void attributes_report_unreplicated_fd(int file, const char *dir, const char *name)
 {
-        char names[8192];
-
-        if (security_mode != MIRROR_SECURITY_REPORT)
-                return;
-        ssize_t n = flistxattr(file, names, sizeof(names));
-        (void)check_xattr_names(names, n, dir, name);
+        (void)check_xattrs(file, NULL, dir, name);
 }
 
 void attributes_report_unreplicated(int fd, const char *dir, const char *name)
 {
-        if (security_mode == MIRROR_SECURITY_REPORT)
-                (void)check_security_xattrs(fd, dir, name);
+        (void)check_xattrs_at(fd, dir, name);
 }
 
 bool attributes_recheck(int fd, const char *dir, const char *name, const struct item *known,
                         struct item *ret_item)
 {
-        bool replicates = check_security_xattrs(fd, dir, name) && security_mode == MIRROR_SECURITY_REPLICATE;
+        bool replicates = check_xattrs_at(fd, dir, name) && security_mode == MIRROR_SECURITY_REPLICATE;
 
         if (!replicates && known->extra_size == 0)
                 return false;
@@ -186,6 +224,14 @@ void attributes_update_problem(bool is_primary)
                         "files have security attributes, such as SELinux labels or Samba ACLs, that the replicas do not receive");
         else
                 mirror_problem_clear(PROBLEM_CODE);
+        size_t count = is_primary ? backlog_count(BACKLOG_ATTRIBUTES, BACKLOG_FAILED) : 0;
+        if (count > 0)
+                mirror_problem_set(
+                        TOO_LARGE_CODE,
+                        "a failover would lose extended attributes or ACLs of %zu file%s, because they exceed 32 KiB per file",
+                        count, count > 1 ? "s" : "");
+        else
+                mirror_problem_clear(TOO_LARGE_CODE);
 }
 
 static bool clear_immutable_flags(int fd)

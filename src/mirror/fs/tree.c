@@ -503,19 +503,10 @@ void tree_clear_sync_failure(uint64_t count)
 
 /* --- Extended attributes --- */
 
-static bool is_replicated_xattr(const char *name)
-{
-        return strncmp(name, "user.", 5) == 0 || attributes_is_replicated(name) ||
-               strcmp(name, "security.capability") == 0 || strcmp(name, "system.posix_acl_access") == 0 ||
-               strcmp(name, "system.posix_acl_default") == 0;
-}
-
 static int compare_by_name(const void *a, const void *b)
 {
         return strcmp(*(char *const *)a, *(char *const *)b);
 }
-
-#define ATTRIBUTES_MAX 64
 
 /* Encodes each attribute as its null-terminated name, a 16-bit big-endian length and the value. Returns
  * the size or a negative errno. */
@@ -544,19 +535,23 @@ static ssize_t encode_xattrs(int fd, char *const *name, size_t count, uint8_t *t
 
 int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
 {
-        char names[8192], *name[ATTRIBUTES_MAX];
-        ssize_t n = flistxattr(fd, names, sizeof(names));
+        char names[XATTR_LIST_MAX];
+        ssize_t n = attributes_list_names(fd, NULL, names);
         size_t count = 0;
 
         *ret_extra = NULL;
         *ret_size = 0;
         if (n <= 0)
-                return n == -1 && errno != ENOTSUP && errno != ERANGE ? -errno : 0;
-        for (char *at = names; at < names + n && count < ATTRIBUTES_MAX; at += strlen(at) + 1)
-                if (is_replicated_xattr(at))
+                return (int)n;
+        auto_free char **name = calloc((size_t)n / 2 + 1, sizeof(*name));
+        if (!name)
+                return -ENOMEM;
+        for (char *at = names; at < names + n; at += strlen(at) + 1)
+                if (attributes_is_replicated(at))
                         name[count++] = at;
         if (count == 0)
                 return 0;
+        /* In this order, the capabilities and ACLs get their space before the user attributes. */
         qsort(name, count, sizeof(*name), compare_by_name);
         uint8_t *extra = malloc(ITEM_EXTRA_MAX);
         if (!extra)
@@ -599,11 +594,11 @@ static bool has_xattr(const uint8_t *extra, size_t size, const char *name)
 
 static void remove_unlisted_xattrs(int fd, const uint8_t *extra, size_t size)
 {
-        char names[8192];
-        ssize_t n = flistxattr(fd, names, sizeof(names));
+        char names[XATTR_LIST_MAX];
+        ssize_t n = attributes_list_names(fd, NULL, names);
 
         for (char *at = names; n > 0 && at < names + n; at += strlen(at) + 1)
-                if (is_replicated_xattr(at) && !has_xattr(extra, size, at))
+                if (attributes_is_replicated(at) && !has_xattr(extra, size, at))
                         (void)fremovexattr(fd, at);
 }
 
@@ -615,7 +610,7 @@ int tree_set_xattrs(int fd, const uint8_t *extra, size_t size)
         remove_unlisted_xattrs(fd, extra, size);
         for (size_t at = 0; at < size;) {
                 if (!tree_next_xattr(extra, size, &at, &a) ||
-                    (!is_replicated_xattr(a.name) && !attributes_is_security(a.name)))
+                    (!attributes_is_replicated(a.name) && !attributes_is_security(a.name)))
                         return -EBADMSG;
                 int r = fsetxattr(fd, a.name, extra + at - a.size, a.size, 0) == -1 ? -errno : 0;
                 if (r == -EOPNOTSUPP)

@@ -606,6 +606,8 @@ bool scan_full_tree(struct scan *l, bool (*between)(void *user), void *user)
         backlog_pass_begin(BACKLOG_SQLITE_SIDECARS);
         l->attributes_reviewed &= !attributes_has_unreplicated();
         attributes_scan_begin();
+        if (l->timeline)
+                attributes_report_unreplicated_fd(l->tree->root, "", ".");
         bool first = manifest_is_empty(l->manifest);
         if (first)
                 manifest_set_bulk_load(l->manifest, true);

@@ -2,8 +2,10 @@
 #include "scene.h"
 
 #include "base/text.h"
+#include "mirror/backlog.h"
 #include "mirror/fs/attributes.h"
 
+#include <fcntl.h>
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
@@ -165,12 +167,55 @@ static void an_attribute_that_does_not_fit_is_omitted(void **state)
         close(fd);
 }
 
+static void set_attributes(int fd, int count, size_t name_length)
+{
+        for (int i = 0; i < count; i++)
+                if (fsetxattr(fd, PATH_FORMAT("user.%0*d", (int)name_length, i), "", 0, 0) == -1)
+                        skip();
+}
+
+static void all_of_many_attributes_are_replicated(void **state)
+{
+        auto_close int fd = open(path_of(0, "a/x"), O_RDONLY | O_CLOEXEC);
+
+        set_attributes(fd, 100, 2);
+        play_level(&p);
+        assert_int_equal(listxattr(path_of(1, "a/x"), NULL, 0), flistxattr(fd, NULL, 0));
+}
+
+/* The names exceed first the usual buffer, then the limit of an item, and then that of listxattr(). */
+static void excess_attributes_are_reported_and_spare_the_acl(void **state)
+{
+        static const char acl[] =
+                "\2\0\0\0\1\0\6\0\0\0\0\0\2\0\4\0\1\0\0\0\4\0\0\0\0\0\0\0\20\0\4\0\0\0\0\0\40\0\0\0\0\0\0\0";
+        auto_close int fd = memfd_create("attributes", MFD_CLOEXEC);
+        char cause[256];
+
+        if (fsetxattr(fd, "system.posix_acl_access", acl, sizeof(acl) - 1, 0) == -1)
+                skip();
+        for (int count = 50; count <= 350; count += 150) {
+                auto_free uint8_t *extra = NULL;
+                size_t size;
+                set_attributes(fd, count, 200);
+                assert_int_equal(tree_get_xattrs(fd, &extra, &size), 0);
+                assert_true(size > 0);
+                assert_string_equal((char *)extra, "system.posix_acl_access");
+                attributes_report_unreplicated_fd(fd, "", "many");
+                attributes_update_problem(true);
+                assert_int_equal(mirror_problem_get("mirror-attributes-too-large", cause, sizeof(cause)),
+                                 count > 50);
+        }
+        backlog_reset();
+}
+
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 TEST(security_attributes_are_reported_or_replicated),
                 cmocka_unit_test(an_earlier_release_gets_no_security_attributes),
                 cmocka_unit_test(an_attribute_that_does_not_fit_is_omitted),
+                TEST(all_of_many_attributes_are_replicated),
+                cmocka_unit_test(excess_attributes_are_reported_and_spare_the_acl),
                 TEST(ids_are_translated_in_owners_and_acls),
                 TEST(an_immutable_file_does_not_stop_replication),
                 TEST(a_link_may_be_older_than_1970),
