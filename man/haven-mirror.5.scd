@@ -80,6 +80,10 @@ A *mirror* _DIRECTORY_ section replicates that directory tree, which must exist 
 	capabilities are always replicated. _security.ima_, _security.evm_ and the attributes of symbolic links are never replicated.
 	With SELinux, set *replicate*, or a replica's files get the label of its work area. Default: report.
 
+*check-from* = _LIST_
+	Up to 16 addresses and networks, besides those of the nodes, from which *check mirror* can query the nodes and receivers. List a load
+	balancer of another cluster, or a node's address that is on no heartbeat link. The log names the first refused address. Default: none.
+
 *start-wait* = _TIME_
 	With a weak arbiter, how long a former primary that boots alone waits for the other nodes. Range: 0s to 1h. Default: 45s.
 
@@ -96,8 +100,8 @@ A *mirror* _DIRECTORY_ section replicates that directory tree, which must exist 
 This health check verifies that a server's copy of a *mirror* is up to date, for example in a load balancer's *pool*. The primary always
 passes.
 
-The query is not encrypted, and anyone who can reach the port can learn whether a directory is mirrored and how far it lags, but no file
-names. The rules of *haven firewall* restrict the port unless the mirror has *receivers*.
+A node answers only the addresses of the cluster's nodes, and a receiver only those in its _owners_. List other addresses in the mirror's
+*check-from*. The query is not encrypted, and contains no file names.
 
 *address* = _HOST_
 	The address of the server. If the server is a cluster node, use the first address that is listed in its *node* section. Required.

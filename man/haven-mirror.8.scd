@@ -25,8 +25,8 @@ List the server in the mirror's *receivers*, and generate its file on a node wit
 accessible only to its owner. Its key can only fetch files.
 
 Besides _name_, _owners_ (the addresses of the nodes), _port_ and _key_, a *mirror* section accepts *exclude*, *scrub*, *scrub-rate*,
-*keep-deleted*, *keep-deleted-size*, *on-change*, *on-change-delay*, *security-attributes*, and the cluster's *owners* under the name
-*file-owners*. After you change one of them or the cluster key, generate the file again and restart the receiver.
+*keep-deleted*, *keep-deleted-size*, *on-change*, *on-change-delay*, *security-attributes*, *check-from*, and the cluster's *owners* under
+the name *file-owners*. After you change one of them or the cluster key, generate the file again and restart the receiver.
 
 You can make two kinds of changes to the generated file:
 

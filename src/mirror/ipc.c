@@ -33,6 +33,7 @@ void mirror_options_from_config(const struct config_mirror *config, struct mirro
                                        .security_attributes = config->security_attributes};
         join_lines(config->exclude, ret->exclude, sizeof(ret->exclude));
         join_lines(config->on_change, ret->on_change, sizeof(ret->on_change));
+        join_lines(config->check_from, ret->check_from, sizeof(ret->check_from));
 }
 
 /* Returns false if a member that is being read is missing or too long. */
@@ -54,6 +55,7 @@ static bool map_options(struct json_map map, struct mirror_options *o)
         JSON_MAP_INT(map, "on_change_delay_ms", o->on_change_delay_ms);
         JSON_MAP_BOOL(map, "owners_by_name", by_name);
         JSON_MAP_BOOL(map, "replicate_security", security);
+        JSON_MAP_OPTIONAL_TEXT(map, "check_from", o->check_from);
         if (map.reading) {
                 o->owners = by_name ? MIRROR_OWNERS_NAME : MIRROR_OWNERS_NUMBER;
                 o->security_attributes = security ? MIRROR_SECURITY_REPLICATE : MIRROR_SECURITY_REPORT;
@@ -117,6 +119,7 @@ static bool map_desired_state(struct json_map map, struct mirror_desired_state *
         JSON_MAP_INT(map, "pause", w->pause.request);
         JSON_MAP_ENUM(map, "services", w->pause.services, services_names);
         JSON_MAP_OPTIONAL_TEXT(map, "pause_error", w->pause.why);
+        JSON_MAP_OPTIONAL_TEXT(map, "cluster_addresses", w->cluster_addresses);
         return valid;
 }
 

@@ -13,18 +13,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MIRROR_IPC_MESSAGE_MAX    32768
-#define MIRROR_SETTINGS_JSON_MAX  24576 /* maximum size of the settings as JSON */
-#define MIRROR_IPC_FD             3
-#define MIRROR_NODES_MAX          16
-#define MIRROR_RECEIVERS_MAX      16 /* maximum number of receivers, which are replicas outside the cluster */
-#define MIRROR_RECEIVER_LIST_SIZE ((MIRROR_RECEIVERS_MAX)*64)
-#define MIRROR_NODE_LIST_SIZE     ((MIRROR_NODES_MAX)*64)
-#define MIRROR_NAME_SIZE          256
-#define MIRROR_LINKS_MAX          8 /* maximum number of addresses of one node */
-#define MIRROR_PROBLEMS_MAX       12
-#define MIRROR_PROGRESS_SIZE      64 /* of a text such as "35% copied, about 2 min left" */
-#define MIRROR_ANY_SUCCESSOR      "*"
+#define MIRROR_IPC_MESSAGE_MAX        32768
+#define MIRROR_SETTINGS_JSON_MAX      24576 /* maximum size of the settings as JSON */
+#define MIRROR_IPC_FD                 3
+#define MIRROR_NODES_MAX              16
+#define MIRROR_RECEIVERS_MAX          16 /* maximum number of receivers, which are replicas outside the cluster */
+#define MIRROR_RECEIVER_LIST_SIZE     ((MIRROR_RECEIVERS_MAX)*64)
+#define MIRROR_NODE_LIST_SIZE         ((MIRROR_NODES_MAX)*64)
+#define MIRROR_NAME_SIZE              256
+#define MIRROR_LINKS_MAX              8 /* maximum number of addresses of one node */
+#define MIRROR_PROBLEMS_MAX           12
+#define MIRROR_CLUSTER_ADDRESSES_SIZE (MIRROR_NODES_MAX * MIRROR_LINKS_MAX * IP_TEXT_SIZE)
+#define MIRROR_PROGRESS_SIZE          64 /* of a text such as "35% copied, about 2 min left" */
+#define MIRROR_ANY_SUCCESSOR          "*"
 /* A special version number, used when the primary has changes that it could not offer to the replicas. No
  * replica ever reaches this version, so none counts as up to date. */
 #define MIRROR_VERSION_UNPUBLISHED INT64_MAX
@@ -44,6 +45,8 @@ struct mirror_options {
         int64_t on_change_delay_ms;
         enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;
+        char check_from[MIRROR_CHECK_FROM_MAX * (IP_TEXT_SIZE + 4) +
+                        1]; /* networks, each followed by a newline */
 };
 
 void mirror_options_from_config(const struct config_mirror *config, struct mirror_options *ret);
@@ -114,6 +117,8 @@ struct mirror_desired_state {
         char others[MIRROR_NODE_LIST_SIZE];
         /* addresses of the nodes in `others`, each followed by a space */
         char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE];
+        /* the addresses of all nodes of the cluster on all links, each followed by a space */
+        char cluster_addresses[MIRROR_CLUSTER_ADDRESSES_SIZE];
         struct mirror_pause_reply pause;
         uint64_t order; /* sequence number of this message; always increases */
 };

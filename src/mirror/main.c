@@ -12,6 +12,7 @@
 #include "mirror/fs/scratch.h"
 #include "mirror/integrity/checker.h"
 #include "mirror/net/keys.h"
+#include "mirror/net/lag_server.h"
 #include "mirror/net/listener.h"
 #include "mirror/replica/change_hook.h"
 #include "mirror/request/request.h"
@@ -38,66 +39,6 @@
 #define STATUS_INTERVAL_MS 1000 /* ms between status messages */
 
 struct mirror_main_state mirror_main;
-
-/* --- The lag for health checks of the type `check mirror` --- */
-
-static_assert(LAG_REQUEST_SIZE == CHANNEL_HELLO_SIZE, "the listener reads the same size for both");
-
-static struct {
-        pthread_mutex_t lock;
-        struct lag_response lag;
-        /* times of the latest and the first call of lag_server_update(); 0 before the first */
-        int64_t at_ms, began_ms;
-        bool owned;
-} lag_state = {.lock = PTHREAD_MUTEX_INITIALIZER, .lag = {.role = LAG_NO_REPLICA}};
-
-static enum lag_role replica_state_from_status(const struct mirror_status *s)
-{
-        if (s->role == MIRROR_ROLE_PRIMARY)
-                return LAG_PRIMARY;
-        if (s->mark != MIRROR_TREE_REPLICATED || s->role == MIRROR_ROLE_FAILED)
-                return LAG_NO_REPLICA;
-        return s->behind_ms < 0 ? LAG_NEW_REPLICA : LAG_REPLICA;
-}
-
-/* Updates the replication state that remote lag checks receive. The main loop calls this at least once a
- * second. `heard_ms` is when the last message from the primary arrived (CLOCK_BOOTTIME), or 0. `owned` says
- * whether there is a primary. The reported lag keeps growing between calls, so a replica whose disk hangs
- * appears to fall behind. */
-static void lag_server_update(const struct mirror_status *s, int64_t heard_ms, bool owned)
-{
-        int64_t now = mirror_now_ms();
-
-        LOCK_SCOPE(&lag_state.lock);
-        if (!lag_state.began_ms)
-                lag_state.began_ms = now;
-        lag_state.at_ms = now;
-        lag_state.owned = owned;
-        lag_state.lag =
-                (struct lag_response){.role = replica_state_from_status(s),
-                                      .missing_files = s->unfinished,
-                                      .behind_ms = s->behind_ms < 0 ? now - lag_state.began_ms : s->behind_ms,
-                                      .since_contact_ms = now - (heard_ms ? heard_ms : lag_state.began_ms)};
-}
-
-/* Answers one query for the replication lag and closes the connection. This is a mirror_connection_fn. */
-static void lag_server_handle_connection(void *user, int fd)
-{
-        uint8_t question[LAG_REQUEST_SIZE];
-        char line[LAG_RESPONSE_SIZE];
-
-        if (recv(fd, question, sizeof(question), MSG_WAITALL) == sizeof(question) &&
-            lag_is_request(question)) {
-                pthread_mutex_lock(&lag_state.lock);
-                struct lag_response l = lag_state.lag;
-                int64_t since = mirror_now_ms() - lag_state.at_ms;
-                l.behind_ms += since;
-                l.since_contact_ms = lag_state.owned ? l.since_contact_ms + since : 0;
-                pthread_mutex_unlock(&lag_state.lock);
-                (void)send(fd, line, lag_format_response(&l, line), MSG_NOSIGNAL);
-        }
-        close(fd);
-}
 
 /* --- The status for haven-core --- */
 
@@ -369,6 +310,7 @@ static bool receive_desired_state(void)
                         continue;
                 }
                 mirror_main.desired = want;
+                lag_server_set_clients(&mirror_main.settings, &want);
                 atomic_store(&mirror_main.mirror.settle_ms, want.settle_ms);
                 atomic_store(&mirror_main.mirror.loss_ms, want.loss_ms);
                 mirror_server_set_rate_limit(mirror_main.mirror.server, want.rate);

@@ -15,7 +15,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'integrity/damage.c', 'integrity/repair.c',
     'manifest/hash.c',
     'manifest/history.c', 'manifest/item.c', 'manifest/manifest.c',
-    'manifest/queries.c', 'manifest/timelines.c', 'net/channel.c', 'net/chunk.c', 'net/gcm.c', 'net/listener.c',
+    'manifest/queries.c', 'manifest/timelines.c', 'net/channel.c', 'net/chunk.c', 'net/gcm.c', 'net/lag_server.c', 'net/listener.c',
     'net/protocol.c', 'primary/connection.c',
     'primary/primary.c', 'primary/requests.c',
     'primary/server.c',

@@ -127,6 +127,7 @@ static void parse_options(struct config_tree *t, const struct config_entry *sect
         mirror_options_from_config(&r.mirror.options, ret);
         argv_free(r.mirror.options.exclude);
         argv_free(r.mirror.options.on_change);
+        argv_free(r.mirror.options.check_from);
 }
 
 static void parse_setting(struct config_tree *t, const struct config_entry *e, struct mirror_settings *to)

@@ -1,6 +1,7 @@
 /* The value types for the settings of a mirror, and the types that omit their default value when printed. */
 #include "config/resource/mirror.h"
 
+#include "base/net/ip.h"
 #include "base/text.h"
 #include "config/schema/schema.h"
 
@@ -41,6 +42,21 @@ static int parse_exclude_pattern(const struct config_setting *setting, const str
 
 const struct value_type value_type_excludes = {"a pattern", parse_exclude_pattern, config_list_format,
                                                config_list_free};
+
+static int parse_check_source(const struct config_setting *setting, const struct setting_target *to,
+                              const char *text, char *why, size_t size)
+{
+        struct ip ip;
+        uint8_t bits;
+
+        if (strlen(text) >= IP_TEXT_SIZE + 4 || ip_parse_prefix(text, &ip, &bits) != 0)
+                return value_reject(why, size,
+                                    "is not an IP address or network, such as 10.0.0.1 or 10.0.0.0/24");
+        return config_list_add(SETTING_FIELD(char **, setting, to), text, MIRROR_CHECK_FROM_MAX, why, size);
+}
+
+const struct value_type value_type_check_from = {"an address or network", parse_check_source,
+                                                 config_list_format, config_list_free};
 
 static int parse_command(const struct config_setting *setting, const struct setting_target *to,
                          const char *text, char *why, size_t size)

@@ -8,6 +8,7 @@
 
 #define MIRROR_EXCLUDE_BYTES_MAX 8192 /* Total size of all patterns, with one separator byte each. */
 #define MIRROR_COMMAND_BYTES_MAX 1024 /* Total size of all arguments, with one separator byte each. */
+#define MIRROR_CHECK_FROM_MAX    16
 
 enum mirror_owner_mapping { MIRROR_OWNERS_NUMBER, MIRROR_OWNERS_NAME };
 enum mirror_security { MIRROR_SECURITY_REPORT, MIRROR_SECURITY_REPLICATE };
@@ -22,6 +23,7 @@ struct config_mirror {
         span on_change_delay;
         enum mirror_owner_mapping owners;
         enum mirror_security security_attributes;
+        char **check_from; /* NULL-terminated list of addresses and networks, or NULL. */
 };
 
 struct config_setting;
@@ -29,8 +31,8 @@ struct value_type;
 
 /* Value types for the settings above. They print nothing for a default value, so adding such a setting to
  * haven does not change the canonical text of a file that does not use it. */
-extern const struct value_type value_type_excludes, value_type_mirror_command, value_type_optional_interval,
-        value_type_optional_span, value_type_optional_bytes;
+extern const struct value_type value_type_excludes, value_type_check_from, value_type_mirror_command,
+        value_type_optional_interval, value_type_optional_span, value_type_optional_bytes;
 
 /* Returns the name that the mirror setting `setting` has in the configuration file of a receiver, a server outside
  * the cluster that gets a copy of the directory. Returns NULL if receivers do not have the setting. */

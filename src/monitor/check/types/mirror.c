@@ -103,10 +103,14 @@ static bool on_response_data(struct probe *p, const char *bytes, size_t n, struc
 
         memcpy(p->line + p->n, bytes, more);
         p->n += more;
-        /* haven-mirror closes the connection without a response if it does not mirror this directory. */
+        /* haven-mirror closes the connection without a response if it does not mirror this directory, or
+         * does not know this host. */
         if (n == 0 && p->n == 0) {
                 result->reason = REASON_MISSING;
-                probe_set_message(result, "haven on the target host does not mirror %s", p->check->path);
+                probe_set_message(
+                        result,
+                        "haven on the target host does not mirror %s, or its setting 'check-from' lacks this host",
+                        p->check->path);
         } else if (n == 0) {
                 result->reason = REASON_CLOSED;
         } else if (memchr(p->line, '\n', p->n) || p->n == sizeof(p->line) - 1) {

@@ -2,7 +2,7 @@
  * request and receives one line.
  *
  * The exchange is not encrypted, because a check has no cluster key and may run on a machine that is not a
- * node. The response therefore contains only numbers, and no file names. */
+ * node. haven-mirror therefore answers only known addresses, and sends no file names. */
 #pragma once
 
 #include <stddef.h>

@@ -195,6 +195,20 @@ static void fill_peer_list(const struct mirror_resource *m, struct mirror_desire
         }
 }
 
+static void list_cluster_addresses(const struct config *c, char text[static MIRROR_CLUSTER_ADDRESSES_SIZE])
+{
+        char address[IP_TEXT_SIZE];
+        size_t n = 0;
+
+        for (int node = 0; node < (int)c->node_count; node++)
+                for (int link = 0; link < (int)c->link_count; link++) {
+                        const struct ip *ip = config_link_ip(c, link, node);
+                        if (ip)
+                                n += text_format(text + n, MIRROR_CLUSTER_ADDRESSES_SIZE - n, "%s ",
+                                                 ip_format(ip, address));
+                }
+}
+
 /* Lists the addresses at which the node answers, or its first address if it answers at none. Links with link-local addresses carry only heartbeats. */
 static void fill_primary_addresses(const struct mirror_resource *m, int node,
                                    struct mirror_desired_state *desired)
@@ -239,6 +253,7 @@ static struct mirror_desired_state build_desired_state(const struct mirror_resou
         else
                 text_format(w.epoch, sizeof(w.epoch), "%u.%u", epoch.term, epoch.n);
         fill_peer_list(m, &w);
+        list_cluster_addresses(setup->config, w.cluster_addresses);
         w.keep_fork = !m->decision.yields;
         if (leads || source == setup->self) {
                 w.goal = MIRROR_GOAL_PRIMARY;
@@ -282,7 +297,9 @@ static void send_desired_state(struct mirror_resource *m)
              w.settle_ms == m->desired.settle_ms && w.rate == m->desired.rate &&
              w.loss_ms == m->desired.loss_ms && strcmp(w.epoch, m->desired.epoch) == 0 &&
              strcmp(w.owner, m->desired.owner) == 0 && strcmp(w.others, m->desired.others) == 0 &&
-             strcmp(w.peers, m->desired.peers) == 0 && strcmp(w.successor, m->desired.successor) == 0))
+             strcmp(w.peers, m->desired.peers) == 0 &&
+             strcmp(w.cluster_addresses, m->desired.cluster_addresses) == 0 &&
+             strcmp(w.successor, m->desired.successor) == 0))
                 return;
         w.order = m->desired.order + 1;
         m->desired = w;

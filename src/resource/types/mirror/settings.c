@@ -45,6 +45,9 @@ static const struct config_setting settings_table[] = {
         OPTIONAL_SETTING("mirror", "security-attributes", value_type_optional_choice,
                          mirror.options.security_attributes, "report", .choices = mirror_security_modes,
                          .help = "whether security.* attributes are only reported or also replicated"),
+        OPTIONAL_SETTING("mirror", "check-from", value_type_check_from, mirror.options.check_from, "",
+                         .is_list = true,
+                         .help = "addresses and networks besides the nodes that may run 'check mirror'"),
         OPTIONAL_SETTING("mirror", "start-wait", value_type_optional_span, mirror.start_wait, "45s",
                          .max = HOUR,
                          .help = "how long a former primary that boots alone waits for the other nodes"),
@@ -63,6 +66,7 @@ static void free_settings(struct config_resource *r)
 {
         argv_free(r->mirror.options.exclude);
         argv_free(r->mirror.options.on_change);
+        argv_free(r->mirror.options.check_from);
 }
 
 static void data_directory(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE])

@@ -10,6 +10,15 @@ from lab.health import wait_cleared, wait_problem
 
 from mirror_site import PATIENCE, WWW, Site
 
+# Asks beta for the lag of the directory with this ID, and prints the answer.
+LAG_QUERY = """
+import functools, socket, sys
+name = functools.reduce(lambda value, byte: (value ^ byte) * 16777619 % 2**32, sys.argv[1].encode(), 2166136261)
+connection = socket.create_connection(("10.77.0.2", 6694), 30)
+connection.sendall((b"haven mirror ?\\r\\n" + name.to_bytes(4, "big")).ljust(100, bytes(1)))
+print(connection.recv(200).decode())
+"""
+
 
 def reload_with(s, old, new):
     s.c.reconfigure(s.c.text.replace(old, new))
@@ -117,3 +126,16 @@ def test_owners_and_security_attributes_are_reported_and_then_replicated(cluster
     s.wait_alike("beta")
     assert page("alpha") == (5001, 5001, ["security.NTACL"])
     assert not s.quarantined("alpha") and not s.quarantined("beta")
+
+
+def test_only_nodes_and_listed_hosts_can_query_the_lag(lab, cluster):
+    s = Site(cluster)
+    client = lab.add_client()
+
+    def answer(machine):
+        return machine.run("python3", "-Sc", LAG_QUERY, "lag " + WWW, check=False).stdout
+
+    wait_for(lambda: answer(s.c.machine("alpha")).startswith("haven mirror 1 copy"), PATIENCE, "beta answers alpha")
+    assert answer(client) == "\n"
+    reload_with(s, WWW + " {", WWW + " { check-from = {192.0.2.1, 10.77.0.0/24}")
+    wait_for(lambda: answer(client).startswith("haven mirror 1"), PATIENCE, "beta answers the client")

@@ -28,6 +28,22 @@ static void pauses_and_databases_keep_their_format(void **state)
         assert_string_equal(w.pause.why, "why");
 }
 
+static void the_clients_of_checks_keep_their_format(void **state)
+{
+        static const char desired[] =
+                "{\"want\":\"follow\",\"epoch\":\"1.64\",\"owner\":\"\",\"cluster_addresses\":\"10.0.0.1 fd00::2 \"}";
+        static struct mirror_settings s = {.path = "/srv/www", .options.check_from = "10.1.0.0/24\n"};
+        struct mirror_desired_state w;
+
+        assert_true(mirror_desired_state_decode(desired, sizeof(desired) - 1, &w));
+        assert_string_equal(w.cluster_addresses, "10.0.0.1 fd00::2 ");
+        size_t n = mirror_settings_encode(&s, text, sizeof(text));
+        assert_non_null(strstr(text, "\"check_from\":\"10.1.0.0/24\\n\""));
+        s.options.check_from[0] = '\0';
+        assert_true(mirror_settings_decode(text, n, &s));
+        assert_string_equal(s.options.check_from, "10.1.0.0/24\n");
+}
+
 static void what_is_said_is_heard(void **state)
 {
         struct mirror_settings s = {.cluster = "shop",
@@ -111,6 +127,7 @@ static void anything_else_is_refused(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
+                cmocka_unit_test(the_clients_of_checks_keep_their_format),
                 cmocka_unit_test(what_is_said_is_heard),
                 cmocka_unit_test(pauses_and_databases_keep_their_format),
                 cmocka_unit_test(anything_else_is_refused),
