@@ -467,8 +467,7 @@ former primary therefore waits for *start-wait*. A former replica waits for the 
 If no online node has the newest files of all mirrors of the group, the nodes first fetch the missing files from each other.
 
 A former primary that has lost unsynced files in a power failure waits for the other nodes. The node with the newest files on disk becomes
-the primary, and the others quarantine what it lacks. A former primary that starts alone might not notice the loss of files from the last
-second.
+the primary, and the others quarantine what it lacks.
 
 ## Diverged files
 

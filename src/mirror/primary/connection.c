@@ -560,6 +560,11 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         send_root_attributes(c, changes_end.full_listing);
         if (c->id_map.unresolved)
                 return -EAGAIN;
+        /* After a power failure, this node must know which files a node has, and it has lost (mirror rule M22). The
+         * replica applies nothing before the end of the reply. A failed flush is no reason to keep the files back. */
+        if (!c->external && (changes_end.full_listing || changes_end.version != a->after_version) &&
+            channel_flush(c->channel) == 0)
+                (void)manifest_sync(c->manifest);
         proto_send_changes_end(c->channel, &changes_end);
         return channel_flush(c->channel);
 }

@@ -227,7 +227,7 @@ static bool scan_changed_paths_once(struct mirror_primary *l)
             /* A full scan in progress may also have increased the version. Store it in that case too;
              * otherwise the entries with higher versions would be sent to the replicas repeatedly. */
             l->scan.in_full_scan)
-                manifest_set_number(m->manifest, "version", k->version);
+                primary_record_version(l);
         /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo
          * mark_vanished_files_resolved(), because the moved files that this scan found are not recorded. */
         if (manifest_commit(m->manifest) < 0) {
@@ -347,7 +347,7 @@ bool primary_scan_full(struct mirror_primary *l)
         manifest_begin(m->manifest);
         if (whole && l->scan.errors == 0 && l->scan.deferred == 0)
                 mark_vanished_files_resolved(l, before);
-        manifest_set_number(m->manifest, "version", l->scan.version);
+        primary_record_version(l);
         manifest_set_number(m->manifest, "incomplete", !whole);
         if (l->scan.version != before) {
                 uint64_t pruned = manifest_prune_tombstones(m->manifest, l->scan.timeline, TOMBSTONES_MAX);
@@ -589,7 +589,7 @@ int primary_begin_timeline(struct mirror_primary *l)
         l->scan.lost_before_promotion = false;
         l->scan.version = 1;
         l->serving = l->unpublished = false;
-        l->resolved_version = l->synced_version = l->checkpoint_version = 0;
+        l->resolved_version = l->synced_version = l->shared_version = 0;
         l->next_sync_ms = 0;
         l->events_read_ms = mirror_now_ms();
         l->unscanned_ms = l->events_read_ms - UNKNOWN_CHANGE_AGE_MS;

@@ -29,12 +29,11 @@ struct mirror_primary {
          * are none */
         int64_t unscanned_ms;
         /* The following fields belong to sync.c. */
-        /* the newest version whose files have been flushed to disk, and the newest version for which the
-         * manifest has been flushed */
-        uint64_t synced_version, checkpoint_version;
+        uint64_t synced_version;  /* the newest version whose files have been flushed to disk */
+        uint64_t shared_version;  /* the newest version that a replica may have, according to the manifest */
         uint64_t syncing_version; /* the version that `sync_thread` is flushing, or 0 */
         pthread_t sync_thread;
-        int64_t synced_ms, checkpoint_ms;
+        int64_t synced_ms;
         /* some changes have not been announced to the replicas for several seconds; also stored in the
          * manifest as "unpublished" */
         bool unpublished;
@@ -76,6 +75,8 @@ bool primary_scan_full(struct mirror_primary *l);
 /* Returns the time (mirror_now_ms()) up to which all local changes have been announced to the replicas, or
  * NOTHING_UNPUBLISHED if no change is waiting. File events that have not been read yet are not considered. */
 int64_t primary_oldest_unpublished_time(const struct mirror_primary *l);
+/* Stores the newest version in the manifest, in the caller's transaction. */
+void primary_record_version(struct mirror_primary *l);
 /* Flushes the mirrored directory to disk, and records in the manifest which version is now durable. */
 void primary_flush_tree_to_disk(struct mirror_primary *l);
 /* Starts a flush in the background if one is due. With a large new file, a flush takes seconds. */

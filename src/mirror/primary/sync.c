@@ -5,7 +5,6 @@
 #define SYNC_INTERVAL_MS 30000 /* ms between two flushes of the file system to disk */
 /* the shorter interval between flushes to disk, used while every replica lags by more than this many ms */
 #define LAGGING_SYNC_INTERVAL_MS 3000
-#define CHECKPOINT_INTERVAL_MS   1000 /* ms between two flushes of the manifest to disk */
 
 static int persist_number(struct mirror_primary *l, const char *name, uint64_t value)
 {
@@ -15,6 +14,27 @@ static int persist_number(struct mirror_primary *l, const char *name, uint64_t v
         manifest_set_number(m, name, value);
         int error = manifest_commit(m);
         return error ? error : manifest_sync(m);
+}
+
+static bool is_node_connected(const struct mirror_primary *l)
+{
+        struct connected_replica replicas[SERVER_REPLICAS_MAX];
+        size_t count = mirror_server_get_replicas(l->mirror->server, replicas);
+
+        for (size_t i = 0; i < count; i++)
+                if (!replicas[i].is_external)
+                        return true;
+        return false;
+}
+
+/* A connected replica can read the changes as soon as they are committed. Its connection flushes the manifest. */
+void primary_record_version(struct mirror_primary *l)
+{
+        manifest_set_number(l->mirror->manifest, "version", l->scan.version);
+        if (!l->serving || !is_node_connected(l))
+                return;
+        manifest_set_number(l->mirror->manifest, "shared", l->scan.version);
+        l->shared_version = l->scan.version;
 }
 
 /* Returns NULL on failure. */
@@ -64,12 +84,11 @@ void primary_flush_to_disk_if_due(struct mirror_primary *l)
          * claim only the version of its last flush. If that flush were long ago, a lagging replica could
          * appear to have newer files (mirror rule M22). */
         bool lagging = unpublished || (shared && best.caught_up_ms < now - LAGGING_SYNC_INTERVAL_MS);
-        if (now >= l->next_sync_ms || (lagging && now >= l->synced_ms + LAGGING_SYNC_INTERVAL_MS)) {
+        if (now >= l->next_sync_ms || (lagging && now >= l->synced_ms + LAGGING_SYNC_INTERVAL_MS))
                 start_flush(l);
-        } else if (shared && l->checkpoint_version != l->scan.version &&
-                   now >= l->checkpoint_ms + CHECKPOINT_INTERVAL_MS) {
-                l->checkpoint_ms = now;
-                if (persist_number(l, "shared", l->scan.version) == 0)
-                        l->checkpoint_version = l->scan.version;
-        }
+        /* A replica has connected after the latest change. */
+        if (l->shared_version != l->scan.version &&
+            (best.position > l->shared_version || is_node_connected(l)) &&
+            persist_number(l, "shared", l->scan.version) == 0)
+                l->shared_version = l->scan.version;
 }

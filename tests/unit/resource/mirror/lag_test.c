@@ -2,6 +2,8 @@
  * M22). */
 #include "scene.h"
 
+#include "base/parse.h"
+
 #include <signal.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -232,6 +234,32 @@ static void both_forms_of_told_are_read(void **state)
         assert_true(!r.failed && t.version == 9 && t.unpublished_ms == 0 && !t.unpublished_reason[0]);
 }
 
+static atomic_int manifest_flushes; /* on node 0 */
+
+/* Replaces the C library's function for SQLite too. */
+int fdatasync(int fd)
+{
+        char path[PATH_MAX] = "";
+
+        if (readlink(PATH_FORMAT("/proc/self/fd/%d", fd), path, sizeof(path) - 1) > 0 &&
+            text_ends_with(path, "/0/manifest-wal"))
+                manifest_flushes++;
+        return fsync(fd);
+}
+
+static void a_primary_notices_the_loss_of_the_last_file_that_it_has_sent(void **state)
+{
+        primary_flush_tree_to_disk(&p.node[0].lead);
+        sh(0, "echo new >a/new");
+        play_look(&p);
+        manifest_flushes = 0;
+        assert_true(play_follow(&p, 1));
+        assert_true(manifest_flushes > 0);
+        sh(0, ": >a/new");
+        play_power_cut(&p, 0);
+        assert_true(history_verify_after_reboot(&p.node[0].m).damaged);
+}
+
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
@@ -245,6 +273,7 @@ int main(int argc, char **argv)
                 TEST(events_that_are_lost_during_a_stop_do_not_block_the_successor),
                 TEST(a_replica_with_events_scans_again),
                 TEST(a_primary_that_has_lost_a_file_is_behind),
+                TEST(a_primary_notices_the_loss_of_the_last_file_that_it_has_sent),
                 TEST(a_primary_that_has_lost_nothing_is_not_behind),
                 cmocka_unit_test(both_forms_of_told_are_read),
         };
