@@ -469,6 +469,10 @@ If no online node has the newest files of all mirrors of the group, the nodes fi
 A former primary that has lost unsynced files in a power failure waits for the other nodes. The node with the newest files on disk becomes
 the primary, and the others quarantine what it lacks.
 
+If that is the former primary, for example because the replicas were lagging, it first spends up to 15 s fetching the files that the power
+failure has emptied. A file whose last version no replica has gets a replica's earlier version, which the log names. Any other file stays
+as it is, and a replica quarantines its own version.
+
 ## Diverged files
 
 A returning node does not give up the changes that it made as the primary if the present primary started without knowing of them. If the

@@ -14,7 +14,8 @@ struct mirror_main_state {
         enum mirror_goal last_role;    /* the role that was started last */
         pthread_t thread;
         atomic_bool ended;      /* the thread that runs the primary or replica role has finished */
-        atomic_bool recovering; /* primary_recover_work_area() is still running */
+        atomic_bool recovering; /* the new primary is still repairing files, so no service may start */
+        char peers[MIRROR_NODES_MAX * IP_TEXT_SIZE]; /* `desired.peers` when the primary's thread began */
         enum mirror_tree_state tree_state;
         struct tree_metadata metadata;
         bool had_files;           /* the tree was not empty when it was opened */

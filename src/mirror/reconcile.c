@@ -13,6 +13,7 @@
 #include "mirror/fs/tree_metadata.h"
 #include "mirror/fs/write_protect.h"
 #include "mirror/integrity/damage.h"
+#include "mirror/integrity/emptied.h"
 #include "mirror/primary/primary.h"
 #include "mirror/scan/content.h"
 
@@ -222,6 +223,7 @@ static void *run_role_thread(void *user)
 {
         if (mirror_main.running_role == MIRROR_GOAL_PRIMARY) {
                 primary_recover_work_area(&mirror_main.mirror);
+                emptied_refill_all(&mirror_main.mirror, mirror_main.peers);
                 atomic_store(&mirror_main.recovering, false);
                 mirror_wake_main_thread(&mirror_main.mirror);
                 primary_role_run(&mirror_main.mirror);
@@ -247,6 +249,7 @@ static void prepare_timeline(struct mirror *m)
                                     ? timeline_advance(newest, TIMELINE_DECISION_SHIFT, 1)
                                     : mirror_main.desired.timeline_floor;
         m->alone = mirror_main.desired.alone;
+        text_copy(mirror_main.peers, sizeof(mirror_main.peers), mirror_main.desired.peers);
         m->handover = (struct mirror_handover_result){0};
         mirror_main.authoritative_at = 0;
 }

@@ -194,7 +194,8 @@ static void mark_file_for_resend(struct scan *l, const struct damaged_file *d)
  * Lets the primary fetch the intact content of a damaged file from a replica.
  *
  * The request has the members "checksum" and "size". Each row of the reply has "offset" and "data" (base64),
- * or is an empty keepalive. Zeros are not sent. */
+ * or is an empty keepalive. Zeros are not sent. With the member "path", a replica that lacks the content sends its own
+ * version of that file, after a row with its "checksum", "size" and "mtime". */
 
 #define SEND_BLOCK_SIZE 32768
 #define BASE64_VARIANT  sodium_base64_VARIANT_ORIGINAL
@@ -270,6 +271,26 @@ static void send_content(struct checker *c, struct mirror_request *r, int fd, ui
         }
 }
 
+static bool send_own_version(struct checker *c, struct mirror_request *r)
+{
+        auto_row struct manifest_row row = {0};
+        char hex[2 * MIRROR_HASH_SIZE + 1];
+        struct checker_cursor at;
+
+        if (!r->path[0] || checker_find_file(c, r->path, &at, &row) <= 0 || !row.stamp.timeline ||
+            row.item.size == 0)
+                return false;
+        auto_close int fd = checker_open_file(&c->tree, at.dir, &row);
+        if (fd < 0)
+                return false;
+        request_send_reply_row(r, json_pack("{s:s, s:I, s:I}", "checksum",
+                                            sodium_bin2hex(hex, sizeof(hex), row.item.hash, MIRROR_HASH_SIZE),
+                                            "size", (json_int_t)row.item.size, "mtime",
+                                            (json_int_t)row.item.mtime));
+        send_content(c, r, fd, row.item.size);
+        return true;
+}
+
 void repair_handle_content_request(struct mirror_request *r)
 {
         const char *hex = json_string_value(json_object_get(r->arguments, "checksum"));
@@ -287,10 +308,10 @@ void repair_handle_content_request(struct mirror_request *r)
                 return;
         }
         auto_close int fd = find_intact_file(&c, hash);
-        if (fd < 0)
-                request_fail(r, "there is no intact copy");
-        else
+        if (fd >= 0)
                 send_content(&c, r, fd, (uint64_t)json_get_integer(r->arguments, "size"));
+        else if (!send_own_version(&c, r))
+                request_fail(r, "there is no intact copy");
         checker_close(&c);
 }
 
@@ -319,9 +340,24 @@ static int write_received_block(struct checker *c, const json_t *row, int fd, ui
         return io_pwrite_all(fd, c->buffer, n, offset);
 }
 
+/* Makes `d` describe the version that the row announces, if any. */
+static int accept_other_version(const json_t *row, struct damaged_file *d, int fd)
+{
+        const char *hex = json_get_string(row, "checksum");
+
+        if (!hex[0])
+                return 0;
+        if (sodium_hex2bin(d->recorded, MIRROR_HASH_SIZE, hex, strlen(hex), NULL, NULL, NULL) != 0)
+                return -EBADMSG;
+        d->size = (uint64_t)json_get_integer(row, "size");
+        d->mtime = json_get_integer(row, "mtime");
+        return ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
+}
+
 /* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right
  * content, or another negative errno. */
-static int receive_from_replica(struct checker *c, struct channel *call, const struct damaged_file *d, int fd)
+static int receive_from_replica(struct checker *c, struct channel *call, struct damaged_file *d,
+                                bool accepts_older, int fd)
 {
         int error = ftruncate(fd, 0) == -1 || ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
         char why[MIRROR_REQUEST_ERROR_SIZE] = "";
@@ -332,7 +368,8 @@ static int receive_from_replica(struct checker *c, struct channel *call, const s
                         return -ESTALE;
                 json_auto_t *row = request_next_remote_row(call, NULL, why);
                 more = row != NULL;
-                error = write_received_block(c, row, fd, d->size);
+                error = accepts_older ? accept_other_version(row, d, fd) : 0;
+                error = error ? error : write_received_block(c, row, fd, d->size);
         }
         if (error || why[0])
                 return error ? error : -ESTALE;
@@ -340,15 +377,18 @@ static int receive_from_replica(struct checker *c, struct channel *call, const s
         return error ? error : memcmp(hash, d->recorded, MIRROR_HASH_SIZE) == 0 ? 0 : -ESTALE;
 }
 
-/* Requests the content from one node. Returns -EHOSTUNREACH if the node has not accepted the request. */
-static int fetch_from_node(struct checker *c, const char *address, const struct damaged_file *d, int fd)
+int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
+                           int fd)
 {
         char hex[2 * MIRROR_HASH_SIZE + 1], why[MIRROR_REQUEST_ERROR_SIZE];
         json_auto_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
                                          sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE),
                                          "size", (json_int_t)d->size);
+
+        if (accepts_older)
+                request = request_set_file_name(request, "path", d->path);
         struct channel *call = request_send_to_node(c->mirror, address, request, why);
-        int error = call ? receive_from_replica(c, call, d, fd) : -EHOSTUNREACH;
+        int error = call ? receive_from_replica(c, call, d, accepts_older, fd) : -EHOSTUNREACH;
 
         channel_close(call);
         return error;
@@ -356,7 +396,7 @@ static int fetch_from_node(struct checker *c, const char *address, const struct 
 
 /* Fetches an intact copy of the damaged file from a node at one of the space-separated addresses. On failure,
  * returns false with the reason in `why`. */
-static bool fetch_replacement(struct checker *c, const char *addresses, const struct damaged_file *d,
+static bool fetch_replacement(struct checker *c, const char *addresses, struct damaged_file *d,
                               char why[static DAMAGE_REASON_SIZE])
 {
         auto_close int fd = repair_create_replacement(&c->tree, d);
@@ -364,7 +404,7 @@ static bool fetch_replacement(struct checker *c, const char *addresses, const st
         char address[IP_TEXT_SIZE], unreachable[IP_TEXT_SIZE] = "";
 
         while (error == -ESTALE && mirror_next_word(&addresses, address, sizeof(address))) {
-                error = fetch_from_node(c, address, d, fd);
+                error = repair_fetch_from_node(c, address, d, false, fd);
                 if (error == -EHOSTUNREACH) {
                         text_copy(unreachable, sizeof(unreachable), address);
                         error = -ESTALE;

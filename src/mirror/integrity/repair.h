@@ -25,6 +25,11 @@ bool repair_is_comparison_done(uint64_t ticket, uint64_t *ret_missing);
 
 /* Handles the request `content`, with which the primary fetches an intact copy from a replica. */
 void repair_handle_content_request(struct mirror_request *r);
+/* Fetches the content `d->recorded` from one node into `fd`. With `accepts_older`, the node may send its own version of
+ * `d->path` instead, which `d` then describes. Returns 0, -ESTALE if the node has sent neither, -EHOSTUNREACH if it has
+ * not accepted the request, or another negative errno. */
+int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
+                           int fd);
 
 /* --- For the role's thread --- */
 

@@ -8,6 +8,7 @@
 #include "base/system/boot_id.h"
 #include "base/text.h"
 #include "mirror/integrity/damage.h"
+#include "mirror/integrity/emptied.h"
 #include "mirror/scan/content.h"
 #include "mirror/scan/name_history.h"
 #include "mirror/snapshot/scan.h"
@@ -157,6 +158,8 @@ static void verify_unsynced_files(struct mirror *m, uint64_t line)
                         auto_close int fd = tree_open_directory(&m->tree, c.dir);
                         intact = is_file_intact_after_reboot(&l, fd, &c.row) ||
                                  snapshot_is_database_intact(&l, fd, &c.row);
+                        if (!intact && attempt == 0)
+                                emptied_record(&m->tree, fd, c.dir, &c.row);
                 }
                 if (!intact && lost++ == 0)
                         (void)item_path_join(c.dir, c.row.name, first_lost_path);
@@ -176,6 +179,7 @@ struct mirror_reboot_check history_verify_after_reboot(struct mirror *m)
 {
         struct manifest *k = m->manifest;
 
+        emptied_forget_all();
         manifest_begin(k);
         uint64_t line = manifest_get_number(k, "line"), opened = manifest_get_number(k, "opened");
         if (line && m->hash && manifest_get_number(k, "floor") > 0 && has_rebooted(k))

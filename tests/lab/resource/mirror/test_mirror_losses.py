@@ -204,6 +204,39 @@ def test_after_a_power_cut_of_all_nodes_the_complete_files_are_served(cluster, f
         assert s.wait_alike(replica) == before
 
 
+@pytest.mark.parametrize("fs", ["ext4", "xfs"])
+def test_primary_refills_the_files_that_a_power_cut_has_emptied(lab, cluster, fs):
+    """The skipped database keeps the group on alpha. The service records the files that it finds."""
+    reader = "import subprocess, sys, time\nsubprocess.run('cat %s/* >%s.seen' % (sys.argv[1], sys.argv[0]), shell=True)\ntime.sleep(999)"
+    s = Site(cluster, fs=fs, resources=service(lab, reader, "release"))
+    seen = pathlib.Path(lab.directory, "service.py.seen")
+    s.sh("alpha", "mkdir -p release db/mysql; touch db/ibdata1; sync -f .")
+    s.wait_text("beta", "only alpha has the database")
+    before = {}
+    while not before or "delalloc" not in s.sh("alpha", "filefrag -v release/a"):
+        if before:
+            s.c["beta"].start()
+        s.sh("alpha", "rm -f release/*; echo sent >release/a; ln release/a release/b; echo older >release/c")
+        wait_for(lambda: s.sh("beta", "cat release/* || true") == "sent\nsent\nolder\n", PATIENCE, "beta has the files")
+        before = s.files("beta")
+        s.c["beta"].stop()
+        s.sh("alpha", "rm release/c; echo never sent >release/c")
+        s.mirror("alpha", "wait", "--timeout", "1s", check=False)
+        s.sh("alpha", "echo x >db/other; sync db/other release")
+    s.c.power_cut("alpha")
+    s.c["beta"].start()
+    s.c.power_on("alpha", start=False)
+    assert s.sh("alpha", "cat release/*") == ""
+    s.wait_text("beta", "only alpha has the database")
+    seen.unlink()
+    s.c["alpha"].start()
+    s.c.wait_group("site", "alpha", timeout=PATIENCE)
+    assert wait_for(lambda: seen.exists() and seen.read_text(), PATIENCE, "the service has read the files") == "sent\nsent\nolder\n"
+    s.sh("alpha", "rm -r db; test release/a -ef release/b")
+    assert s.wait_alike("alpha") == before
+    assert not s.quarantined("beta")
+
+
 def primary_has_synced(s, primary):
     """Whether the periodic sync has written the new files, so that a power cut would not lose them."""
     return "delalloc" not in s.sh(primary, "filefrag -v %s20" % primary)
