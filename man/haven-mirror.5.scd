@@ -430,9 +430,12 @@ its content is not replicated. A mismatch has one of these states:
 	without data checksums, on ext4 with 128-byte inodes, or on other file systems than ext4, XFS and btrfs. A replica is repaired from the
 	primary. On the primary, you must decide: *touch* the file to replicate its content, or overwrite it with the copy from a replica.
 
-btrfs with data checksums never replicates damage. Elsewhere, a write or *touch* replicates damage that has not been found yet. If only a
-file's name, mode or owner changes, haven recognizes and repairs the damage on Linux 5.17 and later. If it cannot rule out a write, it
-replicates the content; after a change of mode or owner, the replicas then quarantine their versions.
+btrfs with data checksums never replicates damage. Elsewhere, if only a file's name, mode or owner changes, haven recognizes and repairs
+the damage on Linux 5.17 and later. If it cannot rule out a write, it replicates the content; after a change of mode or owner, the replicas
+then quarantine their versions.
+
+When a program appends to or touches a file that has been at rest for an hour, haven verifies the old content, provided that it is at least
+one page and is not in the page cache. The replicas quarantine their versions if that content has changed.
 
 They also do so if a file that is known to be damaged is changed or deleted, or if the existing part of an open log of 1 MiB or more
 changes, which is checked every five minutes. Replication then waits for a full scan.

@@ -12,7 +12,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
     'apply/stage.c', 'apply/symlink_order.c', 'apply/sync.c', 'apply/transfer.c', 'fs/attributes.c',
     'fs/entry.c', 'fs/id_map.c', 'fs/identity.c', 'fs/scratch.c', 'fs/sparse.c', 'fs/stale_mounts.c',
     'fs/tree.c', 'fs/tree_metadata.c', 'fs/write_protect.c', 'integrity/checker.c',
-    'integrity/damage.c', 'integrity/emptied.c', 'integrity/repair.c',
+    'integrity/cold.c', 'integrity/damage.c', 'integrity/emptied.c', 'integrity/repair.c',
     'manifest/hash.c',
     'manifest/history.c', 'manifest/item.c', 'manifest/manifest.c',
     'manifest/queries.c', 'manifest/timelines.c', 'net/channel.c', 'net/chunk.c', 'net/gcm.c', 'net/lag_server.c', 'net/listener.c',

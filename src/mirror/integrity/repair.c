@@ -195,7 +195,8 @@ static void mark_file_for_resend(struct scan *l, const struct damaged_file *d)
  *
  * The request has the members "checksum" and "size". Each row of the reply has "offset" and "data" (base64),
  * or is an empty keepalive. Zeros are not sent. With the member "path", a replica that lacks the content sends its own
- * version of that file, after a row with its "checksum", "size" and "mtime". */
+ * version of that file, after a row with its "checksum", "size" and "mtime". The member "offset" skips the
+ * beginning of the content. */
 
 #define SEND_BLOCK_SIZE 32768
 #define BASE64_VARIANT  sodium_base64_VARIANT_ORIGINAL
@@ -256,8 +257,9 @@ static void send_content(struct checker *c, struct mirror_request *r, int fd, ui
         rate = r->node.desired.rate;
         if (r->channel)
                 channel_set_rate_limit(r->channel, &rate);
-        for (uint64_t at = 0;
-             (at = sparse_hole_end(fd, at, size)) < size && !r->closed && checker_report_progress(c, 0);) {
+        for (uint64_t at = (uint64_t)json_get_integer(r->arguments, "offset");
+             at < size && (at = sparse_hole_end(fd, at, size)) < size && !r->closed &&
+             checker_report_progress(c, 0);) {
                 ssize_t n = pread(fd, c->buffer, SEND_BLOCK_SIZE, (off_t)at);
                 if (n <= 0) {
                         request_fail(r, "cannot read the intact copy of the file");
@@ -354,14 +356,12 @@ static int accept_other_version(const json_t *row, struct damaged_file *d, int f
         return ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
 }
 
-/* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right
- * content, or another negative errno. */
+/* Receives the content into `fd`. Returns 0, -ESTALE if the node has not sent it, or another negative errno. */
 static int receive_from_replica(struct checker *c, struct channel *call, struct damaged_file *d,
                                 bool accepts_older, int fd)
 {
         int error = ftruncate(fd, 0) == -1 || ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
         char why[MIRROR_REQUEST_ERROR_SIZE] = "";
-        uint8_t hash[MIRROR_HASH_SIZE];
 
         for (bool more = true; more && !error;) {
                 if (!wait_for_reply_data(c, call))
@@ -371,19 +371,17 @@ static int receive_from_replica(struct checker *c, struct channel *call, struct 
                 error = accepts_older ? accept_other_version(row, d, fd) : 0;
                 error = error ? error : write_received_block(c, row, fd, d->size);
         }
-        if (error || why[0])
-                return error ? error : -ESTALE;
-        error = checker_hash_file(c, fd, d->size, hash);
-        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH_SIZE) == 0 ? 0 : -ESTALE;
+        return error ? error : why[0] ? -ESTALE : 0;
 }
 
-int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
-                           int fd)
+/* Works like repair_fetch_from_node(), but begins at `offset`, and verifies nothing. */
+static int request_content(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
+                           uint64_t offset, int fd)
 {
         char hex[2 * MIRROR_HASH_SIZE + 1], why[MIRROR_REQUEST_ERROR_SIZE];
-        json_auto_t *request = json_pack("{s:s, s:s, s:I}", "operation", "content", "checksum",
+        json_auto_t *request = json_pack("{s:s, s:s, s:I, s:I}", "operation", "content", "checksum",
                                          sodium_bin2hex(hex, sizeof(hex), d->recorded, MIRROR_HASH_SIZE),
-                                         "size", (json_int_t)d->size);
+                                         "size", (json_int_t)d->size, "offset", (json_int_t)offset);
 
         if (accepts_older)
                 request = request_set_file_name(request, "path", d->path);
@@ -392,6 +390,38 @@ int repair_fetch_from_node(struct checker *c, const char *address, struct damage
 
         channel_close(call);
         return error;
+}
+
+int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
+                           int fd)
+{
+        uint8_t hash[MIRROR_HASH_SIZE];
+        int error = request_content(c, address, d, accepts_older, 0, fd);
+
+        error = error ? error : checker_hash_file(c, fd, d->size, hash);
+        return error ? error : memcmp(hash, d->recorded, MIRROR_HASH_SIZE) == 0 ? 0 : -ESTALE;
+}
+
+static bool is_before_deadline(void *deadline_ms, uint64_t bytes)
+{
+        return mirror_now_ms() < *(const int64_t *)deadline_ms;
+}
+
+bool repair_fetch_end(const struct mirror *m, const struct damaged_file *d, uint64_t offset, int fd)
+{
+        uint8_t buffer[SEND_BLOCK_SIZE];
+        struct checker c = {.mirror = m,
+                            .progress = is_before_deadline,
+                            .user = &(int64_t){mirror_now_ms() + RECEIVE_TIMEOUT_MS},
+                            .buffer = buffer};
+        struct request_node_state node = request_get_node_state();
+        struct damaged_file wanted = *d;
+        char address[IP_TEXT_SIZE];
+
+        for (const char *at = node.desired.peers; mirror_next_word(&at, address, sizeof(address));)
+                if (request_content(&c, address, &wanted, false, offset, fd) == 0)
+                        return true;
+        return false;
 }
 
 /* Fetches an intact copy of the damaged file from a node at one of the space-separated addresses. On failure,

@@ -30,6 +30,8 @@ void repair_handle_content_request(struct mirror_request *r);
  * not accepted the request, or another negative errno. */
 int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
                            int fd);
+/* Fetches the content `d->recorded` from `offset` on into `fd`, from any replica. */
+bool repair_fetch_end(const struct mirror *m, const struct damaged_file *d, uint64_t offset, int fd);
 
 /* --- For the role's thread --- */
 

@@ -664,7 +664,8 @@ void primary_role_init(struct mirror_primary *l, struct mirror *m)
 {
         *l = (struct mirror_primary){.mirror = m,
                                      .quarantined_count = m->status.quarantined_count,
-                                     .scan = {.tree = &m->tree,
+                                     .scan = {.mirror = m,
+                                              .tree = &m->tree,
                                               .manifest = m->manifest,
                                               .hash = m->hash,
                                               .file_events = m->file_events,

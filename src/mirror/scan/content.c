@@ -9,6 +9,7 @@
 #include "mirror/backlog.h"
 #include "mirror/fs/attributes.h"
 #include "mirror/fs/sparse.h"
+#include "mirror/integrity/cold.h"
 #include "mirror/integrity/damage.h"
 #include "mirror/mirror.h"
 #include "mirror/primary/upload.h"
@@ -616,6 +617,10 @@ enum content_result content_read_file(struct scan *l, struct scan_target *t)
                 busy_files_start_cooldown(l->busy_files, t->dir, t->name, now, 0);
                 return CONTENT_ACTIVE_VM_IMAGE;
         }
+        uint8_t old_part[MIRROR_HASH_SIZE];
+        if (cold_is_old_part_untouched(l, file, t->old) &&
+            content_hash(l, file, t->old->item.size, old_part) == 0)
+                cold_check_hash(l, file, t->dir, t->old, old_part);
         t->fd = file;
         enum content_result r = snapshot_read_file_or_copy(l, t);
         if (r == CONTENT_OK && tree_get_xattrs(file, &t->item->extra, &t->item->extra_size) < 0)
@@ -723,6 +728,7 @@ static bool hash_slice(struct scan *l, int fd, const struct manifest_row *old)
         }
         if (p->hashed == 0 || !hash_restore_state(l->hash, p->hash)) {
                 p->hashed = 0;
+                p->is_cold = cold_is_old_part_untouched(l, fd, old);
                 hash_begin(l->hash);
         }
         uint64_t left = old->item.size - p->hashed, n = left < SCAN_BUDGET_BYTES ? left : SCAN_BUDGET_BYTES;
@@ -733,6 +739,8 @@ static bool hash_slice(struct scan *l, int fd, const struct manifest_row *old)
         hash_end(l->hash, p->hash);
         p->hashed += n;
         q->spent += n;
+        if (n == left && p->is_cold)
+                cold_check_hash(l, fd, q->current, old, p->hash);
         return n == left;
 }
 

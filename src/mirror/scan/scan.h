@@ -26,6 +26,7 @@ struct reread_queue {
                 uint64_t inode, hashed;
                 int64_t ctime;
                 unsigned starts;
+                bool is_cold;                   /* see integrity/cold.h */
                 uint8_t hash[MIRROR_HASH_SIZE]; /* of the first `hashed` bytes */
         } progress;
 };
@@ -39,6 +40,7 @@ struct inner_mounts {
 };
 
 struct scan {
+        const struct mirror *mirror; /* set on the primary, for requests to the replicas */
         const struct mirror_tree *tree;
         struct manifest *manifest;
         struct hasher *hash;

@@ -65,6 +65,25 @@ def wait_files(s, node, expected):
     wait_for(lambda: s.files(node) == expected, PATIENCE, lambda: "%s has the expected files\n%s" % (node, s.texts()), 0.2)
 
 
+@pytest.mark.parametrize("fs", ["ext4", "xfs"])
+def test_write_above_unnoticed_damage_keeps_the_intact_copy(cluster, fs):
+    s = Site(cluster, fs=fs, settings="scrub = off")
+    damaged = {"appended": "echo more >>appended", "touched": "touch touched"}
+    intact = {"log": "echo more >>log", "archive": "echo end | dd of=archive oflag=seek_bytes seek=299998 conv=notrunc status=none",
+              "rewritten": "yes | head -c 400000 >rewritten", "cloned": "cp --reflink=auto rewritten cloned"}
+    write(s, *damaged, *intact)
+    s.sh("alpha", "touch -d yesterday *")
+    s.mirror("alpha", "wait")
+    good = s.files("beta")
+    for name, change in (intact | damaged).items():
+        if name in damaged:
+            overwrite(s.c.machine("alpha"), name)
+        s.sh("alpha", "sync -f .; dd if=%s iflag=nocache count=0 status=none; %s" % (name, change))
+        wait_for(lambda: s.sh("beta", "find %s -mmin -60" % name), PATIENCE, name + " arrives")
+    s.wait_alike("alpha")
+    assert sorted(s.quarantined("beta").values()) == sorted(good[name] for name in damaged)
+
+
 def test_verify_finds_and_repairs_damage_on_every_node(cluster):
     s = Site(cluster, settings="scrub = off")
     s.sh("alpha", "mkdir dir dir.old; echo x >dir/x; echo y >dir.old/y; truncate -s 20M sparse; echo end >>sparse")

@@ -2,6 +2,7 @@
  * recorded format. */
 #include "scene.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "mirror/trash/requests.h"
 #include "mirror/trash/trash.h"
@@ -411,6 +412,7 @@ static const char *serve_sample(const char *request, const char *rows)
                                     .node.tree_is_open = true,
                                     .arguments = arguments,
                                     .fd = ends[0]};
+        text_copy(r.path, sizeof(r.path), json_get_string(arguments, "path"));
         serve(&r);
         close(ends[0]);
         for (ssize_t n; (n = recv(ends[1], text, sizeof(text), 0)) > 0;) {
@@ -429,6 +431,31 @@ static const char *serve_sample(const char *request, const char *rows)
         json_decref(expected);
         json_decref(sent);
         return r.error;
+}
+
+static void requests_for_other_contents_keep_their_format(void **state)
+{
+        auto_row struct manifest_row row = {0};
+        char hex[2 * MIRROR_HASH_SIZE + 1];
+
+        sh(0, "touch -d @7 a/x");
+        play_look(&p);
+        assert_true(manifest_get(p.node[0].m.manifest, "a", "x", &row));
+        sodium_bin2hex(hex, sizeof(hex), row.item.hash, MIRROR_HASH_SIZE);
+        assert_string_equal(
+                serve_sample(
+                        PATH_FORMAT(
+                                "{\"operation\": \"content\", \"checksum\": \"%s\", \"size\": 4, \"offset\": 1}",
+                                hex),
+                        "[{\"offset\": 1, \"data\": \"bmUK\"}]"),
+                "");
+        assert_string_equal(
+                serve_sample(
+                        "{\"operation\": \"content\", \"checksum\": \"00\", \"size\": 9, \"offset\": 0, \"path\": \"a/x\"}",
+                        PATH_FORMAT(
+                                "[{\"checksum\": \"%s\", \"size\": 4, \"mtime\": 7000000000}, {\"offset\": 0, \"data\": \"b25lCg==\"}]",
+                                hex)),
+                "");
 }
 
 static void requests_for_the_quarantine_keep_their_format(void **state)
@@ -603,6 +630,7 @@ int main(int argc, char **argv)
                 cmocka_unit_test(the_warning_of_a_replica_is_optional),
                 TEST(recorded_owners_precede_a_deleted_file),
                 TEST(deleted_files_keep_their_format),
+                TEST(requests_for_other_contents_keep_their_format),
                 TEST(requests_for_the_quarantine_keep_their_format),
                 TEST(a_restore_does_not_give_away_what_takes_its_place),
                 TEST(a_restore_links_only_the_file_that_it_has_created),
