@@ -282,8 +282,10 @@ other changes, it writes the changed blocks on XFS and btrfs.
 
 On ext4, a replica overwrites the changed blocks of a file of 1 MiB or more in place, if they are at most a quarter of it and 256 MiB, and
 the file is not open and has no hard links. Otherwise it writes the whole file. _open_(2) waits during the write, or fails with
-*O_NONBLOCK*. An interrupted write is visible until haven-mirror starts again and undoes it. When havend starts, the resources of all
-groups except addresses wait up to 30 seconds for that. On a receiver, _haven-mirror.service_ becomes active only afterward.
+*O_NONBLOCK*. If haven-mirror dies during the write, the process _haven-undo_ restores the old blocks before _open_(2) returns. After a
+power failure, _haven-mirror-recover.service_ does so early in the boot, before ordinary services start. Without that unit, or on a disk
+that is mounted later, haven-mirror does so when it starts. The resources of all groups except addresses wait up to 30 seconds for that, and
+on a receiver, _haven-mirror.service_ becomes active only afterward.
 
 # ORDER OF CHANGES
 

@@ -198,6 +198,7 @@ fi
 %license COPYING
 %dir %{_libexecdir}/haven
 %{_libexecdir}/haven/haven-mirror
+%{_unitdir}/haven-mirror-recover.service
 %{_unitdir}/haven-mirror.service
 %{_rpmmacrodir}/macros.haven
 %{firewalld_services}/haven-mirror.xml

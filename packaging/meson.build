@@ -2,7 +2,7 @@ units = get_option('systemd-units')
 if units == ''
   units = get_option('prefix') / 'lib/systemd/system'
 endif
-foreach unit : ['havend', 'haven-mirror', 'haven-witness']
+foreach unit : ['havend', 'haven-mirror', 'haven-mirror-recover', 'haven-witness']
   configure_file(input: unit + '.service.in', output: unit + '.service',
                  configuration: {'sbindir': get_option('prefix') / get_option('sbindir'), 'libexecdir': libexecdir},
                  install: true, install_dir: units)

@@ -432,6 +432,8 @@ int main(int argc, char **argv)
                 return scratch_hook_main();
         if (argc == 2 && strcmp(argv[1], "--rpm-hook") == 0)
                 return proc_may_change_rpm_packages(getppid()) ? scratch_hook_main() : EXIT_SUCCESS;
+        if (argc > 2 && strcmp(argv[1], "--recover") == 0)
+                return patch_recover_main(argv + 2);
         if (argc != 1 || getsockopt(MIRROR_IPC_FD, SOL_SOCKET, SO_TYPE, &type, &size) == -1 ||
             type != SOCK_SEQPACKET)
                 return receiver_main(argc, argv);

@@ -117,6 +117,7 @@ static bool try_open_tree(void)
                 close_tree();
                 return false;
         }
+        patch_register_tree(&m->tree, m->manifest_path);
         /* Services start as soon as the first status is sent (mirror rule M40). */
         error = patch_recover(&m->tree);
         if (error) {

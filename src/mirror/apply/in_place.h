@@ -84,3 +84,8 @@ int patch_apply(struct applier *c, const struct queued_change *w, uint64_t numbe
 int patch_recover(const struct mirror_tree *tree);
 /* Waits until no file is partly patched, and blocks further patches. */
 void patch_prepare_exit(void);
+/* Leaves a link to the tree beside the manifest, for patch_recover_main(). */
+void patch_register_tree(const struct mirror_tree *tree, const char *manifest_path);
+/* `haven-mirror --recover`: calls patch_recover() for the trees whose manifests are in the NULL-terminated list of
+ * directories. Returns the exit status. */
+int patch_recover_main(char *const *state_dirs);

@@ -4,9 +4,12 @@
  * disk, under a name that recovery recognizes, for as long as the file may be partly written. */
 #include "mirror/apply/in_place.h"
 
+#include "base/child/process.h"
 #include "base/cleanup.h"
+#include "base/directory.h"
 #include "base/io.h"
 #include "base/log.h"
+#include "base/path.h"
 #include "base/text.h"
 #include "mirror/fs/sparse.h"
 #include "mirror/snapshot/sqlitedb.h"
@@ -14,12 +17,19 @@
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/fs.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/ioctl.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define ACTIVE_PATCH_NAME "patch"
+#define LINK_SUFFIX       "-directory"
 #define RECORD_BYTES      4096
 #define READER_WAIT_MS    50 /* how long a reader may delay a patch before the file is copied instead */
 
@@ -196,6 +206,72 @@ static int undo_patch(int patch, int fd, uint64_t size, int64_t mtime)
         return !error && fsync(fd) == -1 ? -errno : error;
 }
 
+/* Returns false if the patch is complete, or if another program has written to its blocks since the crash. */
+static bool is_partly_patched(int patch, const struct patch_header *h, int fd, uint64_t size)
+{
+        bool complete = size == le64toh(h->size[NEW]);
+        struct patch_record r;
+        int error = 0;
+
+        for (uint64_t i = 0; read_record(patch, i, &r, &error); i++) {
+                uint8_t found[RECORD_BYTES] = {0};
+                if (pread(fd, found, r.size, (off_t)r.offset) == -1)
+                        return true;
+                for (size_t k = 0; k < r.size; k++)
+                        if (found[k] != r.bytes[OLD][k] && found[k] != r.bytes[NEW][k])
+                                return false;
+                complete &= memcmp(found, r.bytes[NEW], r.size) == 0;
+        }
+        return error || (!complete && (size <= le64toh(h->size[OLD]) || size <= le64toh(h->size[NEW])));
+}
+
+static int undo_if_partly_patched(int patch, const struct patch_header *h, int fd)
+{
+        struct stat st;
+
+        if (fstat(fd, &st) == -1 || fsync(fd) == -1)
+                return -errno;
+        if (!is_partly_patched(patch, h, fd, (uint64_t)st.st_size))
+                return 0;
+        return undo_patch(patch, fd, le64toh(h->size[OLD]), (int64_t)le64toh(h->old_mtime));
+}
+
+struct guarded_files {
+        int patch, fd;
+};
+
+/* Runs in a process of its own, which shares the lease. If haven-mirror dies, readers therefore keep waiting until the
+ * patch has been undone. */
+static int guard_patch(int socket, const void *user)
+{
+        const struct guarded_files *g = user;
+        struct patch_header h;
+        char byte;
+
+        prctl(PR_SET_NAME, "haven-undo");
+        while (read(socket, &byte, 1) == -1 && errno == EINTR)
+                continue;
+        return io_pread_all(g->patch, &h, sizeof(h), 0) < 0 ||
+               undo_if_partly_patched(g->patch, &h, g->fd) < 0;
+}
+
+/* Returns UPDATE_IN_PLACE or a negative errno. */
+static int write_patch(struct applier *c, const struct queued_change *w, const struct manifest_row *old,
+                       int patch, int fd, struct installed_file *ret_file)
+{
+        int error = write_side(patch, fd, NEW, w->item.size);
+
+        error = error ? error : in_place_set_attributes(fd, &w->item);
+        *ret_file = apply_stat_file(c, fd, "");
+        if (!error && (fcntl(fd, F_SETLEASE, F_UNLCK) == -1 || fsync(fd) == -1))
+                error = -errno;
+        if (!error || undo_patch(patch, fd, old->item.size, old->item.mtime) == 0)
+                unlinkat(c->tree->work_fd[WORK_DIR_STAGING], ACTIVE_PATCH_NAME, 0);
+        if (error)
+                manifest_update_inode(c->manifest, w->dir, w->name, old->inode, CTIME_LINKS_CHANGED);
+        return error ? error : UPDATE_IN_PLACE;
+}
+
 /* Returns UPDATE_IN_PLACE, 0 if the file must be copied instead, or a negative errno. */
 static int overwrite_file(struct applier *c, const struct queued_change *w, const struct manifest_row *old,
                           int patch, const char *patch_name, struct installed_file *ret_file)
@@ -205,24 +281,25 @@ static int overwrite_file(struct applier *c, const struct queued_change *w, cons
 
         if (fd < 0)
                 return 0;
-        if (fsync(patch) == -1)
+        /* The lock makes patch_recover() in another process wait. */
+        if (flock(patch, LOCK_EX) == -1 || fsync(patch) == -1)
                 return -errno;
         if (renameat2(work, patch_name, work, ACTIVE_PATCH_NAME, RENAME_NOREPLACE) == -1)
                 return 0;
-        if (fsync(work) == -1 || !exclude_readers(c, fd, old)) {
+        pid_t guard = -1;
+        auto_close int socket =
+                fsync(work) == 0 && exclude_readers(c, fd, old)
+                        ? child_fork_with_socket(guard_patch, &(struct guarded_files){patch, fd}, SOCK_STREAM,
+                                                 &guard)
+                        : -1;
+        if (socket < 0) {
                 unlinkat(work, ACTIVE_PATCH_NAME, 0);
                 return 0;
         }
-        int error = write_side(patch, fd, NEW, w->item.size);
-        error = error ? error : in_place_set_attributes(fd, &w->item);
-        *ret_file = apply_stat_file(c, fd, "");
-        if (!error && (fcntl(fd, F_SETLEASE, F_UNLCK) == -1 || fsync(fd) == -1))
-                error = -errno;
-        if (!error || undo_patch(patch, fd, old->item.size, old->item.mtime) == 0)
-                unlinkat(work, ACTIVE_PATCH_NAME, 0);
-        if (error)
-                manifest_update_inode(c->manifest, w->dir, w->name, old->inode, CTIME_LINKS_CHANGED);
-        return error ? error : UPDATE_IN_PLACE;
+        int result = write_patch(c, w, old, patch, fd, ret_file);
+        kill(guard, SIGKILL);
+        (void)child_wait(guard);
+        return result;
 }
 
 /* Replaces the staged patch by a patched copy of the file. */
@@ -275,25 +352,6 @@ void patch_prepare_exit(void)
 
 /* --- Recovery --- */
 
-/* Returns false if the patch is complete, or if another program has written to its blocks since the crash. */
-static bool is_partly_patched(int patch, const struct patch_header *h, int fd, uint64_t size)
-{
-        bool complete = size == le64toh(h->size[NEW]);
-        struct patch_record r;
-        int error = 0;
-
-        for (uint64_t i = 0; read_record(patch, i, &r, &error); i++) {
-                uint8_t found[RECORD_BYTES] = {0};
-                if (pread(fd, found, r.size, (off_t)r.offset) == -1)
-                        return true;
-                for (size_t k = 0; k < r.size; k++)
-                        if (found[k] != r.bytes[OLD][k] && found[k] != r.bytes[NEW][k])
-                                return false;
-                complete &= memcmp(found, r.bytes[NEW], r.size) == 0;
-        }
-        return error || (!complete && (size <= le64toh(h->size[OLD]) || size <= le64toh(h->size[NEW])));
-}
-
 /* Returns 0 if the error means that there is nothing to undo. */
 static int unless_absent(int error)
 {
@@ -309,10 +367,14 @@ int patch_recover(const struct mirror_tree *tree)
                 openat(tree->work_fd[WORK_DIR_STAGING], ACTIVE_PATCH_NAME, O_RDONLY | O_CLOEXEC);
         struct patch_header h;
         struct stat st;
-        int error = patch == -1 ? -errno : io_pread_all(patch, &h, sizeof(h), 0);
+        int error =
+                patch == -1 || flock(patch, LOCK_EX) == -1 ? -errno : io_pread_all(patch, &h, sizeof(h), 0);
 
         if (patch == -1 || error)
                 return unless_absent(error);
+        if (fstat(patch, &st) == 0 &&
+            st.st_nlink == 0) /* The process that held the lock has finished the patch. */
+                return 0;
         h.dir[sizeof(h.dir) - 1] = h.name[sizeof(h.name) - 1] = '\0';
         auto_close int dir = item_path_is_valid(h.dir, h.name) ? tree_open_directory(tree, h.dir) : -ENOENT;
         if (dir < 0 || tree_stat(tree, dir, h.name, &st) == -1)
@@ -320,12 +382,63 @@ int patch_recover(const struct mirror_tree *tree)
         if (st.st_ino != le64toh(h.inode))
                 return 0;
         auto_close int fd = openat(dir, h.name, O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        error = fd == -1 || fsync(fd) == -1 ? -errno : 0;
-        if (!error && is_partly_patched(patch, &h, fd, (uint64_t)st.st_size))
-                error = undo_patch(patch, fd, le64toh(h.size[OLD]), (int64_t)le64toh(h.old_mtime));
+        error = fd == -1 ? -errno : undo_if_partly_patched(patch, &h, fd);
         if (error)
                 log_error(
                         "%s: cannot undo the interrupted update of %s: %s; do not use this node's copy of that file",
                         tree->path, text_sanitize(h.name), strerror(-error));
         return error;
+}
+
+/* --- Recovery at boot --- */
+
+void patch_register_tree(const struct mirror_tree *tree, const char *manifest_path)
+{
+        const char *link = PATH_FORMAT("%s" LINK_SUFFIX, manifest_path);
+
+        if (symlink(tree->path, link) == 0)
+                (void)directory_sync_parent(link);
+}
+
+/* The directory may no longer be mirrored, and tree_open() would then create a work area. */
+static bool has_active_patch(const char *path)
+{
+        const char *staging = tree_work_dir_names[WORK_DIR_STAGING];
+
+        return access(PATH_FORMAT("%s/" TREE_WORK_AREA_NAME "/%s/" ACTIVE_PATCH_NAME, path, staging), F_OK) ==
+                       0 ||
+               access(PATH_FORMAT("%s/../" TREE_WORK_AREA_NAME "%s/%s/" ACTIVE_PATCH_NAME, path,
+                                  strrchr(path, '/'), staging),
+                      F_OK) == 0;
+}
+
+static bool recover_registered_tree(const char *link)
+{
+        char path[PATH_MAX] = "", why[TREE_ERROR_SIZE];
+        struct mirror_tree tree;
+
+        if (readlink(link, path, sizeof(path) - 1) == -1 || path[0] != '/' || !has_active_patch(path))
+                return true;
+        if (tree_open(path, &tree, why) < 0) {
+                log_error("%s", why);
+                return false;
+        }
+        int error = patch_recover(&tree);
+        tree_close(&tree);
+        return !error;
+}
+
+int patch_recover_main(char *const *state_dirs)
+{
+        int status = EXIT_SUCCESS;
+
+        for (; *state_dirs; state_dirs++) {
+                glob_t links = {0};
+                (void)glob(PATH_FORMAT("%s/*" LINK_SUFFIX, *state_dirs), 0, NULL, &links);
+                for (size_t i = 0; i < links.gl_pathc; i++)
+                        if (!recover_registered_tree(links.gl_pathv[i]))
+                                status = EXIT_FAILURE;
+                globfree(&links);
+        }
+        return status;
 }

@@ -350,3 +350,20 @@ def test_a_power_cut_leaves_no_half_of_a_file(lab, cluster, kind):
                 os.unlink(store + "/cut")
         wait_for(lambda: len(os.listdir(roots[1] + "/tree")) > 100, PATIENCE, "beta has the files")
         c.power_cut("beta")
+
+
+def test_service_outside_haven_sees_no_interrupted_patch_after_a_boot(servers):
+    reader = "[Unit]\nAfter=sysinit.target\nBefore=havend.service\n[Service]\nType=oneshot\nExecStart=/bin/cp %s/page /var/seen\n" % SITE
+    c = servers(groups=[GROUP], units={"reader": reader}, prepare=on("alpha", "echo page >%s/page" % SITE))
+    c.start(timeout=PATIENCE)
+    wait_filled(c["alpha"], c["beta"])
+    c["beta"].sh("systemctl enable havend; systemctl add-wants multi-user.target reader")
+    c.power_cut("beta")
+    root = pathlib.Path(c.server["beta"].root)
+    page = root / SITE[1:] / "page"
+    (page.parent.parent / ".haven/site/new/patch").write_bytes(
+        struct.pack("<4Q4096s256s", page.stat().st_ino, 5, 5, page.stat().st_mtime_ns, b"", b"page") +
+        struct.pack("<2Q4096s4096s", 0, 4, b"page", b"PAGE"))
+    page.write_text("PAge\n")
+    c.power_on("beta")
+    assert (root / "var/seen").read_text() == "page\n"

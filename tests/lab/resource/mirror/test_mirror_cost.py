@@ -174,7 +174,14 @@ def test_a_patch_that_a_power_cut_interrupts_is_undone(cluster):
     s.c.machine("alpha").kill(primary, signal.SIGCONT)
     new = s.files("alpha")
     wait_for(lambda: not beta.pids("haven-mirror"), PATIENCE, "haven-mirror ends during the patch")
-    with open(beta.path(WWW + "/image"), "rb") as f:  # The first block reaches the disk, but nothing else that is unsynced.
+    assert s.files("beta") == old, "a reader sees no mixture"
+
+    # A power cut would have left the first block, and nothing else that is unsynced.
+    with open(s.c.machine("alpha").path(WWW + "/image"), "rb") as source:
+        block = os.pread(source.fileno(), 4096, MIB)
+    s.sh("beta", "umount -l " + WWW)
+    with open(beta.path(WWW + "/image"), "r+b") as f:
+        os.pwrite(f.fileno(), block, MIB)
         assert ctypes.CDLL(None).sync_file_range(f.fileno(), ctypes.c_int64(0), ctypes.c_int64(0), 7) == 0
     s.c.power_cut_all()
 
