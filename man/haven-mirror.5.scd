@@ -488,6 +488,8 @@ _mirror.md_ shows how to choose a copy. *haven files --force* _DIRECTORY_ on the
 
 ## Failed file system
 
+A replica whose disk is full can restart and take over, as long as its lag is within *loss*.
+
 If the file system of the directory returns I/O errors or becomes read-only, the mirror fails on that node, and the group fails over.
 Replication resumes when you have repaired and mounted the file system.
 

@@ -13,12 +13,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 #include <xxhash.h>
 
 /* bytes of disk space reserved for the manifest, so that deletions can still be recorded on a full disk */
 #define SPACE_RESERVE_BYTES (4 << 20)
+#define LOG_MARGIN_BYTES    (1 << 20)
 #define SCHEMA_VERSION      1 /* schema version; a manifest with another version is discarded */
 
 #define CREATE_HASH_INDEX "CREATE INDEX IF NOT EXISTS by_hash ON entry(hash) WHERE kind = 2;"
@@ -243,6 +245,17 @@ static int open_database(struct manifest *m, const char *path, bool write)
         return write ? create_schema(m) : execute_sql(m, JOURNAL_PRAGMAS);
 }
 
+/* Allocates blocks beyond the end of SQLite's log, which no other program can take. A start or a promotion of the mirror
+ * then needs no free block. */
+static void preallocate_log(const char *path)
+{
+        auto_close int fd = open(PATH_FORMAT("%s-wal", path), O_WRONLY | O_CLOEXEC);
+        struct stat st;
+
+        if (fd != -1 && fstat(fd, &st) == 0 && st.st_blocks * 512 < st.st_size + LOG_MARGIN_BYTES)
+                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, st.st_size, 2 * LOG_MARGIN_BYTES);
+}
+
 int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
 {
         for (int try = 0;; try++) {
@@ -251,6 +264,8 @@ int manifest_open(const char *path, bool write, struct manifest **ret_manifest)
                         return -ENOMEM;
                 int error = open_database(m, path, write);
                 if (!error) {
+                        if (write)
+                                preallocate_log(path);
                         *ret_manifest = m;
                         return 0;
                 }
@@ -275,6 +290,7 @@ void manifest_set_space_reserve(const char *path, bool keep)
                 unlink(spare);
                 return;
         }
+        preallocate_log(path);
         auto_close int fd = open(spare, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
         if (fd == -1)
                 return; /* The usual cause is that the file that reserves the space already exists. */

@@ -1,6 +1,7 @@
 """Files that are on every server: the owner writes, the others have them, and nothing that anybody wrote is lost."""
 import contextlib
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -367,3 +368,31 @@ def test_service_outside_haven_sees_no_interrupted_patch_after_a_boot(servers):
     page.write_text("PAge\n")
     c.power_on("beta")
     assert (root / "var/seen").read_text() == "page\n"
+
+
+@pytest.mark.parametrize("restart", [False, True])
+def test_failover_needs_no_free_block(servers, restart):
+    """One disk has the files, the manifest and the cluster's state."""
+    c = servers(groups=[GROUP.replace("    mirror", "    failback = manual\n    mirror")], var="64M",
+                prepare=on("alpha", "echo page >%s/page" % SITE))
+    alpha, beta = c["alpha"], c["beta"]
+    c.start(timeout=PATIENCE)
+    c.wait_group("site", "alpha", timeout=PATIENCE)
+    wait_filled(alpha, beta)
+    if restart:
+        beta.stop()
+    beta.fill_var()
+    if restart:
+        beta.start()
+        wait_for(lambda: "follows" in str(beta.status()) and "beta" in copies(alpha), 60, beta.log, 0.2)
+        alpha.haven("mirror", "wait", "--timeout", "1m")
+        beta.fill_var()
+    c.power_cut("alpha")
+    c.wait_group("site", "beta", timeout=PATIENCE)
+    assert beta.sh("cat %s/page" % SITE).stdout == "page\n"
+    beta.sh("rm %s/page" % SITE)
+    beta.free_var()
+    beta.sh("echo new >%s/new" % SITE)
+    c.power_on("alpha")
+    wait_filled(beta, alpha)
+    assert alpha.sh("ls " + SITE).stdout == "new\n"
