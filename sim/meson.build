@@ -1,5 +1,5 @@
 sim_sources = files(
-  'disturbance.c', 'main.c', 'stats.c', 'scenarios/commits.c', 'scenarios/data_restore.c', 'scenarios/detach.c', 'scenarios/disk_arbiter.c',
+  'disturbance.c', 'main.c', 'stats.c', 'scenarios/commits.c', 'scenarios/data_restore.c', 'scenarios/reverts.c', 'scenarios/detach.c', 'scenarios/disk_arbiter.c',
   'scenarios/disk_full.c', 'scenarios/etcd_arbiter.c', 'scenarios/fencing.c', 'scenarios/freeze.c', 'scenarios/group_policies.c',
   'scenarios/kept_connections.c', 'scenarios/large_cluster.c', 'scenarios/leases.c', 'scenarios/locks.c', 'scenarios/maintenance.c',
   'scenarios/majority.c', 'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/mirror_model.c', 'scenarios/mirrors.c',
@@ -12,7 +12,7 @@ sim_sources = files(
   'schedule/jitter_traces.c', 'schedule/outage_bound.c', 'schedule/schedule.c', 'schedule/short_disturbances.c', 'world/arbiter_change.c',
   'world/arbiter_model.c', 'world/database.c', 'world/database_invariants.c', 'world/disk_arbiter.c', 'world/etcd_arbiter.c',
   'world/event_queue.c', 'world/faults.c', 'world/fence.c', 'world/invariants.c', 'world/lock.c',
-  'world/machine.c', 'world/membership.c', 'world/migration.c', 'world/network.c', 'world/supervisor.c',
+  'world/machine.c', 'world/membership.c', 'world/migration.c', 'world/network.c', 'world/snapshot.c', 'world/supervisor.c',
   'world/timeline.c', 'world/witness.c', 'world/world.c', '../src/base/child/process.c')
 
 # The simulator runs hours of virtual time, so the unmodified cluster state machine is recompiled with full optimization. A

@@ -110,11 +110,11 @@ static void inject_machine_fault(struct schedule *s, uint8_t node)
         }
 }
 
-/* Returns whether the schedule may delete or roll back the node's state file. A second loss, or a loss in a
+/* Returns whether the schedule may delete or roll back a node's state file. A second loss, or a loss in a
  * pair without an arbiter, could erase the state of a majority, which only an operator can repair. */
-static bool may_lose_state(const struct schedule *s, uint8_t node)
+static bool may_lose_state(const struct schedule *s)
 {
-        return !s->lost_state && !world_is_powered(s->w, node) && schedule_is_quorum(s, s->c.nodes - 1U) &&
+        return !s->lost_state && schedule_is_quorum(s, s->c.nodes - 1U) &&
                (!arbiter_model_is_changing(s->c.arbiter) ||
                 s->c.nodes > 2) &&                      /* no arbiter votes during a change */
                (!s->changes_members || s->c.nodes > 3); /* a majority must remain while one node is removed */
@@ -128,7 +128,7 @@ static void inject_disk_fault(struct schedule *s, uint8_t node)
         case 0: world_set_disk_fault(w, node, span_ms(world_random(w, 400)), false); break;
         case 1: world_set_disk_fault(w, node, SPAN_ZERO, world_random(w, 2)); break;
         case 2:
-                if (!may_lose_state(s, node) || (s->c.replicated && s->lost_data))
+                if (world_is_powered(w, node) || !may_lose_state(s) || (s->c.replicated && s->lost_data))
                         break;
                 world_delete_state_file(w, node);
                 s->lost_state = s->lost_data = true;
@@ -136,11 +136,23 @@ static void inject_disk_fault(struct schedule *s, uint8_t node)
         case 3:
                 if (world_is_powered(w, node))
                         world_back_up_state(w, node);
-                else if (may_lose_state(s, node) && !(s->c.replicated && s->lost_data) &&
+                else if (may_lose_state(s) && !(s->c.replicated && s->lost_data) &&
                          world_restore_state(w, node))
-                        s->lost_state = s->lost_data = s->restore[node] = true;
+                        s->lost_state = s->lost_data = true;
                 break;
         }
+}
+
+/* Reverts the whole machine to the time of the first fault, if rule 55 promises to recognize that. */
+static void inject_revert(struct schedule *s, uint8_t node)
+{
+        if (s->lost_data || !may_lose_state(s) || s->changes_members ||
+            !world_is_revert_noticeable(s->w, node))
+                return;
+        world_revert_machine(s->w, node, world_random(s->w, 4) == 0);
+        s->lost_state = s->lost_data = true;
+        if (world_random(s->w, 2))
+                world_power_on(s->w, node);
 }
 
 /* Injects a database fault. Data is restored at most once per schedule, because a second restore could
@@ -149,7 +161,12 @@ static void inject_database_fault(struct schedule *s, uint8_t node, uint8_t othe
 {
         struct world *w = s->w;
 
-        switch (world_random(w, 6)) {
+        switch (world_random(w, 8)) {
+        case 6:
+        case 7:
+                for (uint8_t i = 0; i < s->c.nodes; i++)
+                        inject_revert(s, (uint8_t)((node + i) % s->c.nodes));
+                break;
         case 0:
         case 1: world_crash_database(w, node); break;
         case 2: world_cut_replication(w, node, other, world_random(w, 2)); break;
@@ -251,6 +268,8 @@ void schedule_inject_fault(struct schedule *s)
         uint8_t node = (uint8_t)world_random(w, s->c.nodes), other = (uint8_t)world_random(w, s->c.nodes);
         uint32_t what = world_random(w, 20);
 
+        for (uint8_t i = 0; s->c.replicated && s->faults == 0 && i < s->c.nodes; i++)
+                world_take_snapshot(w, i);
         s->faults++;
         if (s->c.locks && world_random(w, 3) == 0)
                 inject_lock_activity(s, node, other);

@@ -131,14 +131,8 @@ static void revert_operator_commands(struct schedule *s)
 
 static void power_on_all_nodes(struct schedule *s)
 {
-        for (uint8_t i = 0; i < s->c.nodes; i++) {
-                if (s->restore[i]) { /* simulates `haven init --force` */
-                        world_power_off(s->w, i);
-                        world_delete_state_file(s->w, i);
-                        s->restore[i] = false;
-                }
+        for (uint8_t i = 0; i < s->c.nodes; i++)
                 world_power_on(s->w, i);
-        }
 }
 
 static unsigned count_nodes_up(const struct schedule *s)

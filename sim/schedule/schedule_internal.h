@@ -6,10 +6,9 @@
 struct schedule {
         struct world *w;
         struct world_config c;
-        uint32_t command_id;           /* ID of the last operator command */
-        bool lost_state;               /* a node has lost its state; a second loss could affect a majority */
-        bool lost_data;                /* a node has lost group0's data, or its records about that data */
-        bool restore[WORLD_NODES_MAX]; /* the node's state was restored, and needs `haven init --force` */
+        uint32_t command_id; /* ID of the last operator command */
+        bool lost_state;     /* a node has lost its state; a second loss could affect a majority */
+        bool lost_data;      /* a node has lost group0's data, or its records about that data */
         uint32_t faults;
         uint32_t flaps;
         bool maintenance;     /* operators put single groups and nodes in maintenance */

@@ -50,7 +50,7 @@ enum replica_data_state sim_db_probe_data_state(const struct sim_database *e)
                 return memory->exists ? REPLICA_DATA_STALE : REPLICA_DATA_NONE;
         if (!mark->exists || !memory->exists)
                 return memory->exists ? REPLICA_DATA_STALE : REPLICA_DATA_UNMARKED;
-        return epoch_equal(mark->epoch, memory->epoch) && mark->serial == memory->serial &&
+        return !e->is_unproven && epoch_equal(mark->epoch, memory->epoch) && mark->serial == memory->serial &&
                                timeline_contains(&e->all->history, e->data.position, e->recorded_position)
                        ? REPLICA_DATA_MARKED
                        : REPLICA_DATA_STALE;
@@ -137,6 +137,7 @@ static void write_data_marker(struct sim_database *db)
 {
         db->data.marker = db->recorded_marker =
                 (struct data_marker){true, db->applied.epoch, db->applied.serial};
+        db->is_unproven = false;
         db->recorded_position = db->data.position;
 }
 
@@ -319,6 +320,16 @@ void sim_db_send_instructions(struct world *w, struct machine *m)
                 send_replication_instructions(w, m, db);
 }
 
+/* As in src/database/iteration.c. */
+static void adopt_lineage(struct sim_database *db)
+{
+        if (db->recorded_lineage == db->applied.lineage || (!db->recorded_marker.exists && db->applied.stale))
+                return;
+        db->recorded_lineage = db->applied.lineage;
+        db->is_unproven = db->recorded_marker.exists;
+        db->is_reverted = false;
+}
+
 static void apply_replication_instructions(struct world *w, const struct machine *m, struct sim_database *db)
 {
         if (!m->core_up || db->sent_incarnation != m->incarnation || w->now < db->arrives_at)
@@ -334,6 +345,7 @@ static void apply_replication_instructions(struct world *w, const struct machine
         db->applied_primary = db->sent_primary;
         db->applied_epoch = db->sent_epoch;
         db->applied_incarnation = db->sent_incarnation;
+        adopt_lineage(db);
         if (!db->applied_primary)
                 stop_primary(w, db, "is demoted");
         if (db->applied.may_mark && db->data.exists && (db->is_primary || !db->applied_primary)) {
@@ -354,6 +366,7 @@ static void send_status_report_to_core(struct world *w, const struct machine *m,
                 &db->report[(db->report_next + DATABASE_REPORT_RING_SIZE - 1) % DATABASE_REPORT_RING_SIZE];
         struct database_report r = {.state = sim_db_probe_data_state(db),
                                     .position = db->data.position,
+                                    .lineage = db->recorded_lineage,
                                     .is_primary = db->is_primary,
                                     .epoch = db->epoch};
 
@@ -376,7 +389,7 @@ static void send_status_report_to_core(struct world *w, const struct machine *m,
                 if (db->awaited & node_bit(i) && confirmed_position(db, i) >= db->catch_up_offset[i])
                         r.replicas.caught_up |= node_bit(i);
         }
-        bool same = was->incarnation == r.incarnation && was->state == r.state &&
+        bool same = was->incarnation == r.incarnation && was->state == r.state && was->lineage == r.lineage &&
                     was->settled_revision == r.settled_revision && was->is_primary == r.is_primary &&
                     epoch_equal(was->epoch, r.epoch) && reports_equal(&was->replicas, &r.replicas);
         if (same && w->now - db->report_at < REPORT_INTERVAL_US)
@@ -411,6 +424,7 @@ void sim_db_deliver_status_report(struct world *w, const struct sim_event *h)
                                                       .group = h->group,
                                                       .replica_state = r.state,
                                                       .write_ms = m->faults.write_ms,
+                                                      .lineage = r.lineage,
                                                       .settled_revision = r.settled_revision,
                                                       .position = r.position.offset});
         if (r.is_primary)
@@ -567,6 +581,8 @@ void sim_db_erase_node_records(struct world *w, uint8_t node)
 {
         for (struct sim_database *db = NULL; (db = next_database(w, node, db)) != NULL;) {
                 db->recorded_marker = (struct data_marker){0};
+                db->recorded_lineage = 0;
+                db->is_unproven = false;
                 db->upstream_version = (struct version){0};
                 db->ended_epoch = (struct epoch){0};
                 trace_database(w, db, "has lost its replication state");

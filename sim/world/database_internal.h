@@ -20,6 +20,7 @@ struct database_report {
         enum replica_data_state state;
         struct timeline_position position;
         bool is_primary;
+        uint32_t lineage;
         uint32_t settled_revision; /* see struct cluster_event */
         struct epoch epoch;
         uint64_t incarnation; /* identifies the haven-core process that is to receive the report */
@@ -43,6 +44,9 @@ struct sim_database {
         /* The replication position that the node has recorded outside the database files. Data that is behind
          * this position was restored from a backup, even if its marker still matches. */
         struct timeline_position recorded_position;
+        uint32_t recorded_lineage;
+        bool is_unproven; /* the lineage has changed since the marker was recorded (rule 55) */
+        bool is_reverted; /* the files and the records are those of a snapshot, and the node does not know it yet */
         /* Version of the replicated state that named this replica's primary. Older versions are ignored
          * (replication rule K8). */
         struct version upstream_version;

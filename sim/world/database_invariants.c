@@ -72,7 +72,7 @@ void sim_db_check_sync_set(struct world *w, const struct sim_database_group *all
              left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 const struct sim_database *db = &all->database[node];
-                if (sim_db_probe_data_state(db) == REPLICA_DATA_MARKED &&
+                if (!db->is_reverted && sim_db_probe_data_state(db) == REPLICA_DATA_MARKED &&
                     !timeline_contains(&all->history, db->data.position, all->last_acked))
                         world_record_node_violation(w, VIOLATION_LOST_WRITE,
                                                     "a synchronous replica lacks an acknowledged write", node,

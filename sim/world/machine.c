@@ -280,6 +280,7 @@ static void send_messages(struct world *w, struct machine *m, uint64_t to_mask)
                         w->message.lock[0] = '\0';
                         w->message.delays.retransmits = false;
                         w->message.restart = (struct restart_report){0};
+                        w->message.history = (struct history_report){0};
                 }
                 if (w->machine[to].old_release && w->message.has_document)
                         w->message.document.timing.heartbeat =
@@ -614,11 +615,17 @@ static void process_step_output(struct world *w, struct machine *m)
                 run_action(w, m, &output->action[i]);
         send_messages(w, m, output->send_to);
         world_check_invariants(w, m);
-        if (output->save)
+        if (output->save || output->save_history)
                 machine_save_state(w, m);
         sim_db_send_instructions(w, m);
         if (output->exit) {
                 exit_core(w, m);
+                return;
+        }
+        /* The end of a supervisor's pause is identified by the boot count. */
+        if (output->new_boot && !m->supervisor_paused) {
+                m->boot = output->new_boot;
+                machine_kill_core(w, m, span_ms(20));
                 return;
         }
         m->due = machine_to_world_time(m, cluster_next_step_deadline(m->cluster));

@@ -3,6 +3,7 @@
 
 #include "world/arbiter_model.h"
 
+#include "base/text.h"
 #include "cluster/arbiter/witness_vote.h"
 
 #include <assert.h>
@@ -52,7 +53,13 @@ static void boot_witness(struct world *w, struct witness_model *model)
         /* Add 2 to keep run IDs unique. A witness that has lost its state increments the ID itself when its
          * waiting period ends. */
         model->run_id += 2;
+        /* The model saves the marks at once. */
+        struct witness_requester saved[WITNESS_REQUESTERS_MAX];
+        memcpy(saved, model->witness.requester, sizeof(saved));
         witness_init(&model->witness, &model->disk, model->run_id, witness_clock(w, model));
+        for (size_t i = 0; i < WITNESS_REQUESTERS_MAX; i++)
+                if (!history_mark_is_none(saved[i].mark))
+                        witness_restore_mark(&model->witness, saved[i].node, saved[i].mark);
 }
 
 static void *create_model(struct world *w)
@@ -269,6 +276,16 @@ void world_witness_set_disk_delay(struct world *w, span more)
 void world_witness_delay_requests(struct world *w, uint8_t node, span more)
 {
         ((struct witness_model *)w->arbiter_state)->path.request_delay[node] = more;
+}
+
+struct history_mark world_witness_mark(const struct world *w, uint8_t node)
+{
+        const struct witness *witness = &((const struct witness_model *)w->arbiter_state)->witness;
+
+        for (size_t i = 0; i < WITNESS_REQUESTERS_MAX; i++)
+                if (witness->requester[i].node == text_hash(world_node_name(w, node)))
+                        return witness->requester[i].mark;
+        return (struct history_mark){0};
 }
 
 static struct version stored_version(const struct world *w, const void *self)

@@ -77,8 +77,10 @@ void world_free(struct world *w)
         world_free_packet_pool(w);
         arbiter_model_destroy(w);
         sim_db_destroy_all(w);
-        for (uint8_t i = 0; i < w->config.nodes; i++)
+        for (uint8_t i = 0; i < w->config.nodes; i++) {
                 free(w->machine[i].cluster);
+                free(w->machine[i].snapshot);
+        }
         free(w->machine);
         free(w->settings);
         free(w->queue);

@@ -187,6 +187,15 @@ void world_back_up_state(struct world *w, uint8_t node); /* makes a backup of th
 /* Restores the backup that world_back_up_state() made, including the boot counter. Returns false if there is
  * no backup. */
 bool world_restore_state(struct world *w, uint8_t node);
+/* Takes a snapshot of the machine's disks, which replaces the previous one. */
+void world_take_snapshot(struct world *w, uint8_t node);
+void world_take_snapshot_with_memory(struct world *w, uint8_t node);
+/* Powers the machine off, and reverts its disks. With `deletes_state`, its state file is then deleted. */
+void world_revert_machine(struct world *w, uint8_t node, bool deletes_state);
+/* Reverts the disks and the memory, so that the machine runs again. Its clock is not reverted. */
+void world_resume_snapshot(struct world *w, uint8_t node);
+/* Returns whether the node has a snapshot, and every quorum has a voter that has stored a later mark of the node. */
+bool world_is_revert_noticeable(const struct world *w, uint8_t node);
 /* Makes the node behave like an older release (commit 22ef7ed), which does not know that a node can be unable
  * to write its state or to run a group. */
 void world_use_old_release(struct world *w, uint8_t node);

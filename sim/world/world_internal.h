@@ -13,6 +13,7 @@
  *     timeline.c             the writes that these copies have in common
  *     migration.c            a guest that is migrated live
  *     fence.c                fence devices and watchdogs
+ *     snapshot.c             snapshots of whole machines
  *     faults.c               other faults, and operator commands
  *     invariants.c           the real holders of each group, the invariants, and queries
  *
@@ -182,7 +183,8 @@ struct machine {
         struct version seen, seen_committed;
         bool seen_leading;
         uint32_t seen_term;
-        uint64_t backup_boot; /* the boot counter that belongs to `backup` */
+        uint64_t backup_boot;      /* the boot counter that belongs to `backup` */
+        struct snapshot *snapshot; /* NULL: none has been taken */
 
         /* The large fields come last. */
         struct sim_receive_window window[WORLD_NODES_MAX];
@@ -338,6 +340,10 @@ void machine_watchdog_arm(struct world *w, struct machine *m);
 void world_report_confirmed_off(struct world *w, uint8_t by, uint8_t node);
 void world_on_fence(struct world *w, const struct sim_event *event);
 void world_on_watchdog(struct world *w, const struct sim_event *event);
+
+/* --- The witness --- */
+
+struct history_mark world_witness_mark(const struct world *w, uint8_t node);
 
 /* --- Network --- */
 

@@ -224,6 +224,7 @@ void cluster_state_copy(struct cluster_state *to, const struct cluster_state *fr
         document_copy(&to->document, &from->document);
         to->committed = from->committed;
         to->arbiter_watermark = from->arbiter_watermark;
+        to->history = from->history;
 }
 
 void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, uint32_t *ret_serial)
@@ -236,6 +237,7 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
         c->writing.term = c->state.term;
         c->writing.vote = c->state.voted_for;
         c->writing.version = c->state.document.version;
+        history_on_save_begun(c);
 }
 
 /* Brings this node's actions in line with what it knows. The passes are idempotent and do not wait for each
@@ -257,6 +259,7 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
  *     replication_update_instructions  updates the instructions for the engines of replicated data
  *     cluster_advance_shutdown         decides whether a node that is shutting down can exit
  *     membership_check_renumbering     decides whether haven-core must restart with renumbered nodes
+ *     history_update                   saves this node's history, and lets a reverted node rejoin
  *     arbiter_prepare_request          prepares the request to a strong arbiter
  *     cluster_schedule_messages        decides which peers are sent a message */
 static void run_update_passes(struct cluster *c)
@@ -278,6 +281,7 @@ static void run_update_passes(struct cluster *c)
         replication_update_instructions(c);
         cluster_advance_shutdown(c);
         membership_check_renumbering(c);
+        history_update(c);
         arbiter_prepare_request(c);
         cluster_schedule_messages(c);
         update_shared_state(c);
@@ -287,7 +291,8 @@ static void run_update_passes(struct cluster *c)
 static void begin_step(struct cluster *c, instant now, struct cluster_output *output)
 {
         output->send_to = 0;
-        output->save = output->exit = output->renumber = false;
+        output->save = output->save_history = output->exit = output->renumber = false;
+        output->new_boot = 0;
         output->arbiter_request.type = ARBITER_NO_REQUEST;
         output->action_count = output->log_count = output->completed_count = 0;
         c->output = output;
@@ -317,7 +322,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         c->first_core = start->first_core;
         cluster_state_copy(&c->state, &start->state);
         c->valid = start->state_valid;
-        if (!c->valid)
+        if (!c->valid && !c->state.history.reverted)
                 c->state = (struct cluster_state){.voted_for = NODE_NONE};
         membership_apply_timing(c);
         if (version_equal(c->state.committed, c->state.document.version))
@@ -342,6 +347,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         for (uint8_t g = 0; g < settings->group_count; g++)
                 cluster_init_group(c, g, (struct group_ownership){0});
         begin_step(c, start->now, ret_output);
+        history_init(c, &start->state.history);
         election_resume_term(c, start->shared.term);
         /* If the previous haven-core was the leader, start an election at once, so that this node regains the
          * leadership. A restart of haven-core is no reason to change the leader. */
@@ -360,7 +366,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                 cluster_log(c, EVENT_MEMBER, CODE_CORE_RESTARTED, cluster_node_name(c, settings->self),
                             "haven-core was restarted; running groups are not affected");
         ownership_adopt_groups(c);
-        if (!c->valid)
+        if (!c->valid && !c->state.history.reverted)
                 cluster_log(
                         c, EVENT_MEMBER, CODE_STATE_INVALID, cluster_node_name(c, settings->self),
                         "this node's state file is missing or invalid, so the node cannot vote or run groups. In an existing cluster, haven repairs this automatically once the other nodes have a quorum. In a new cluster, run 'haven init' and restart havend");

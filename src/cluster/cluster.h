@@ -96,6 +96,7 @@ struct cluster_state {
         /* The highest term and version that the arbiter has reported. Used to detect an arbiter that was
          * restored from a backup. */
         struct arbiter_watermark arbiter_watermark;
+        struct history history;
 };
 
 /* Copies the state, skipping the unused parts of the replicated state as document_copy() does. */
@@ -106,7 +107,8 @@ struct cluster_start_params {
         /* Whether the state file was valid. If not, the node cannot vote until the leader readmits it (rule
          * 6). */
         bool state_valid;
-        struct cluster_state state; /* empty unless `state_valid` */
+        struct cluster_state
+                state; /* without `state_valid`, ignored except for a reverted node and `history` */
         /* This is the first haven-core since havend started, so there are no leases or running groups to
          * inherit from a previous one. */
         bool first_core;
@@ -252,8 +254,9 @@ struct cluster_event {
         /* CLUSTER_EV_REPLICA_STATE: the revision of the instructions under which the replica is settled (struct
          * replica_report); 0 if it is not. */
         uint32_t settled_revision;
-        bool is_new_copy;                       /* CLUSTER_EV_REPLICA_STATE: see struct replica_report */
-        uint16_t write_ms;                      /* likewise */
+        uint32_t lineage;  /* CLUSTER_EV_REPLICA_STATE: the lineage for which the copy was examined */
+        bool is_new_copy;  /* CLUSTER_EV_REPLICA_STATE: see struct replica_report */
+        uint16_t write_ms; /* likewise */
         struct primary_report primary_report;   /* for CLUSTER_EV_PRIMARY_REPORT */
         struct verification_masks verification; /* for CLUSTER_EV_VERIFICATION */
         const char *text;                       /* explanation for operators; may be NULL */
@@ -370,7 +373,11 @@ struct completed_command {
 struct cluster_output {
         uint64_t send_to; /* bit i: a message must be sent to node i now */
         bool save;        /* the persistent state has changed; see cluster_state_to_save() */
-        bool exit;        /* this node has left the cluster: exit after sending the messages */
+        /* The state should be saved for its history alone (rule 55). Nothing waits for that write. */
+        bool save_history;
+        /* If not 0, the node has gone back in time, and haven-core must be restarted with this boot count. */
+        uint64_t new_boot;
+        bool exit; /* this node has left the cluster: exit after sending the messages */
         /* The replicated state on disk assigns other node indices than the settings do, or has more nodes.
          * haven-core must be restarted with settings that use this numbering. */
         bool renumber;
@@ -571,6 +578,10 @@ struct replication_instructions {
          * node has not learned of (replication rule K12). */
         struct epoch data_choice;
         bool stale;
+        /* The copy counts only if it has joined the synchronous set under this lineage. With `unconfirmed`, no other
+         * node of the group has had the chance to notice that this node has gone back in time (rule 55). */
+        uint32_t lineage;
+        bool unconfirmed;
 };
 struct replication_instructions cluster_replication_instructions(const struct cluster *c, uint8_t group);
 /* Returns what the node last reported about its copy of the data. For this node, returns the current
@@ -610,6 +621,8 @@ const struct document *cluster_document(const struct cluster *c);
 struct version cluster_committed_version(const struct cluster *c);
 /* Returns the leader's node index, or NODE_NONE if no leader is known. */
 uint8_t cluster_leader(const struct cluster *c);
+/* Returns a number that changes whenever this node has lost its state or has gone back in time (rule 55). */
+uint32_t cluster_lineage(const struct cluster *c);
 uint32_t cluster_term(const struct cluster *c);
 bool cluster_has_lease(const struct cluster *c, instant now);
 struct incarnation cluster_incarnation(const struct cluster *c, uint8_t node);

@@ -207,6 +207,8 @@ void election_update(struct cluster *c);
 void election_on_message(struct cluster *c, uint8_t from, const struct message *m);
 void election_step_down(struct cluster *c, const char *why);
 void election_restart(struct cluster *c, const char *why);
+/* Ends the wait of rule 6. This node may have voted in the present term, so a vote for `node` is recorded. */
+void election_regain_vote(struct cluster *c, uint8_t node);
 void election_raise_term(struct cluster *c, uint32_t term);
 /* Delays failovers until the leases of earlier leaders have expired (rule 1). `age` is the time since a voter
  * last supported such a leader. */
@@ -302,6 +304,8 @@ void replication_init_primary(struct cluster *c, uint8_t g);
 /* Restores the request to change the synchronous set that the previous haven-core saved in shared memory. */
 void replication_restore_sync_set_request(struct cluster *c, uint8_t g,
                                           const struct sync_set_request *promise);
+/* Discards what is known about this node's copies, until they have been examined again. */
+void replication_forget_copies(struct cluster *c);
 void replication_update_groups(struct cluster *c);
 void replication_update_instructions(struct cluster *c);
 void replication_handle_event(struct cluster *c, const struct cluster_event *event);
@@ -486,6 +490,25 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from);
 bool membership_includes_self(const struct cluster *c, const struct document *d);
 bool membership_own_index_matches(const struct cluster *c, const struct document *d);
 void membership_check_renumbering(struct cluster *c);
+
+/* consensus/history.c */
+void history_init(struct cluster *c, const struct history *stored);
+/* Gives up the vote, the lease and the lineage, because `voter` knows a later state of this node, in which the boot
+ * count was at least `known_boot`. */
+void history_begin_anew(struct cluster *c, uint64_t known_boot, const char *voter);
+/* Returns whether this node has gone back in time, and still has the boot count with which it noticed that. */
+bool history_awaits_new_boot(const struct cluster *c);
+/* Examines what the sender knows of this node. That is valid evidence even in an old or unproven message. */
+void history_check_message(struct cluster *c, const struct message *m);
+void history_check_arbiter_reply(struct cluster *c, const struct arbiter_reply *a);
+void history_record_peer(struct cluster *c, const struct message *m); /* The message must be proven. */
+struct history_report history_build_report(const struct cluster *c, uint8_t to);
+struct history_mark history_mark_for_arbiter(const struct cluster *c);
+/* Returns whether one of the other nodes in `nodes`, if there are any, has found nothing wrong with this node. */
+bool history_is_confirmed_by(const struct cluster *c, uint64_t nodes);
+void history_on_save_begun(struct cluster *c);
+void history_on_saved(struct cluster *c);
+void history_update(struct cluster *c);
 
 /* consensus/persistence.c */
 /* Returns whether the node is reachable and reports that it cannot write its state. */

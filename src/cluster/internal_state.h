@@ -302,6 +302,12 @@ struct cluster {
                 uint8_t vote;
                 struct version version;
         } writing;
+        struct { /* consensus/history.c */
+                struct history saved, writing;
+                bool is_unsaved; /* `state.history` has changed since the last write began */
+                instant save_began, save_due;
+                uint64_t confirmed_by; /* the nodes that have sent a proven message to this haven-core */
+        } history;
         bool replacing_leader;      /* this node is a candidate against an unfit leader (rule 33) */
         instant replace_leader_due; /* earliest time of the next such candidacy */
         struct {

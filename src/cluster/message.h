@@ -8,6 +8,7 @@
 
 #include "base/instant.h"
 #include "cluster/document.h"
+#include "cluster/history.h"
 #include "cluster/timing/delay_stats.h"
 
 #include <stdint.h>
@@ -356,6 +357,7 @@ struct message {
         struct delay_report delays;
         /* Restart times of groups that cannot be frozen. Older releases do not send this field. */
         struct restart_report restart;
+        struct history_report history;
         /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;
          * "" for none. Older releases do not send this field. */
         char lock[DOCUMENT_NAME_SIZE];

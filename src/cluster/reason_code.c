@@ -226,8 +226,9 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @event member: This node has no valid persistent state.
          * @node: The node has no valid persistent state. Remedy: In a new cluster, run `haven init`. */
         [CODE_STATE_INVALID] = "state-invalid",
-        /* Manual: @event member: This node cannot vote, because its state directory is outdated. The
-         * directory might have been restored from a backup. */
+        /* Manual: @event member: This machine was [reverted to a snapshot](backup.md#reverting-a-virtual-machine),
+         * restored or cloned. It rejoins automatically, and its replicated data must catch up before it counts.
+         * @node: The node was reverted to a snapshot, restored or cloned, and cannot vote yet. */
         [CODE_STATE_OUTDATED] = "state-outdated",
         /* Manual: @event member: The leader has accepted this node as a voter again, after the node had
          * lost its persistent state. */

@@ -596,6 +596,7 @@ uint32_t data_run_iteration(struct data_context *d)
         adopt_lineage(d);
         inspect_server(d);
         d->observed.order = order;
+        d->observed.lineage = d->persistent.lineage;
         d->observed.full =
                 d->settings.disk[0] == '\0' &&
                 data_disk_is_nearly_full(d->settings.data, d->engine->log_directory, d->previous.full);

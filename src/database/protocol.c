@@ -399,6 +399,8 @@ static void map_observed_state(const struct codec *c, struct data_observed_state
         map_epoch(c, "epoch", &is->epoch);
         map_epoch(c, "left", &is->left);
         MAP_ENUM(c, "data", is->data, replica_state_names);
+        if (json_map_optional(c->map, is->lineage != 0))
+                MAP_NUMBER(c, "lineage", is->lineage, UINT32_MAX);
         JSON_MAP_BOOL(c->map, "full", is->full);
         if (json_map_optional(c->map, is->write_ms != 0))
                 MAP_NUMBER(c, "write_ms", is->write_ms, UINT16_MAX);

@@ -31,7 +31,7 @@
  *                "awaits_slots": false, "probe_error": "", "long_write": false, "upgrade": 0,
  *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
  *                            "behind_seconds": 0}], "left_on_request": false, "suspended": false,
- *                "out_of_service": false}
+ *                "out_of_service": false, "lineage": 0}
  *   haven-data  {"event": "..."}
  *
  * In this protocol, "lead" and "leader" refer to the database primary, and "follow" and "follower" to a
@@ -278,6 +278,7 @@ struct data_observed_state {
         bool suspended; /* The primary of `epoch` is stopping, stopped or starting (package/suspension.h). */
         bool out_of_service; /* The server's unit was stopped, or a suspended primary has not returned. */
         enum data_replica_state data;
+        uint32_t lineage;  /* The lineage (desired.lineage) for which `data` is valid. */
         bool full;         /* The disk is nearly full, so another node should be preferred. */
         uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
         uint32_t write_ms; /* The usual duration of a durable write (disk_speed.h), or 0 if unknown. */

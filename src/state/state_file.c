@@ -40,9 +40,11 @@
 #define STATE_HASH_SIZE   16
 /* The state file is padded to a multiple of this size. Its length then rarely changes, so it can usually be
  * rewritten in place. */
-#define STATE_BLOCK_SIZE    4096
-#define FIELD_REQUIRED      0x80
-#define STATE_FILE_SIZE_MAX (STATE_HEADER_SIZE + NAME_SIZE + 96 + DOCUMENT_BYTES_MAX + STATE_HASH_SIZE)
+#define STATE_BLOCK_SIZE 4096
+#define FIELD_REQUIRED   0x80
+#define HISTORY_SIZE_MAX (28 + 28 * DOCUMENT_NODES_MAX)
+#define STATE_FILE_SIZE_MAX                                                                                  \
+        (STATE_HEADER_SIZE + NAME_SIZE + 96 + HISTORY_SIZE_MAX + DOCUMENT_BYTES_MAX + STATE_HASH_SIZE)
 
 enum state_field {
         STATE_FIELD_NODE = 1,  /* the node's name, as a string */
@@ -52,6 +54,9 @@ enum state_field {
         /* optional; what the arbiter last confirmed as stored: term u32, then a version as in
          * STATE_FIELD_COMMITTED */
         STATE_FIELD_ARBITER_WATERMARK,
+        /* optional; struct history: lineage u64, count u64, reverted u8, arbiter_count u64, and for each other node
+         * id u32, count u64, and the lineage u64 and count u64 of `heard` */
+        STATE_FIELD_HISTORY,
         STATE_FIELD_PADDING = 0x7f, /* zeros, up to a multiple of STATE_BLOCK_SIZE */
 };
 
@@ -75,6 +80,38 @@ static int put_replicated_state(struct writer *w, const struct document *d)
         w->at += n;
         writer_end_part(w, content);
         return 0;
+}
+
+static void put_history(struct writer *w, const struct history *h)
+{
+        if (h->lineage == 0 && h->count == 0)
+                return;
+        uint8_t *content = writer_begin_field(w, STATE_FIELD_HISTORY);
+        writer_put_u64(w, h->lineage);
+        writer_put_u64(w, h->count);
+        writer_put_u8(w, h->reverted);
+        writer_put_u64(w, h->arbiter_count);
+        for (const struct history_peer *p = h->peer; p < h->peer + DOCUMENT_NODES_MAX; p++) {
+                if (p->id == 0)
+                        continue;
+                writer_put_u32(w, p->id);
+                writer_put_u64(w, p->count);
+                history_mark_put(w, p->heard);
+        }
+        writer_end_part(w, content);
+}
+
+static void get_history(struct reader *r, struct history *h)
+{
+        h->lineage = reader_get_u64(r);
+        h->count = reader_get_u64(r);
+        h->reverted = reader_get_u8(r) != 0;
+        h->arbiter_count = reader_get_u64(r);
+        for (size_t i = 0; i < DOCUMENT_NODES_MAX && !r->failed && reader_remaining(r) > 0; i++) {
+                h->peer[i].id = reader_get_u32(r);
+                h->peer[i].count = reader_get_u64(r);
+                h->peer[i].heard = history_mark_get(r);
+        }
 }
 
 /* Adds a padding field, so that the whole file including the hash fills whole blocks. */
@@ -115,6 +152,7 @@ static int state_encode(const struct persistent_state *s, uint8_t bytes[static S
                 version_put(&body, s->arbiter_watermark.version);
                 writer_end_part(&body, content);
         }
+        put_history(&body, &s->history);
         int error = put_replicated_state(&body, &s->document);
         if (error || body.failed)
                 return error ? error : -EMSGSIZE;
@@ -143,6 +181,7 @@ static const char *decode_field(uint8_t tag, struct reader *r, struct persistent
                 s->arbiter_watermark.term = reader_get_u32(r);
                 s->arbiter_watermark.version = version_get(r);
                 break;
+        case STATE_FIELD_HISTORY: get_history(r, &s->history); break;
         case STATE_FIELD_DOCUMENT:
                 return document_decode(r->at, reader_remaining(r), &s->document) == 0
                                ? NULL
@@ -319,11 +358,12 @@ static int write_initial_state(const char *dir, const char *node, char text[stat
         /* If the boot count file is missing or corrupt, `old` is 0, and the current time becomes the new boot
          * count. */
         state_read_boot_count(dir, &old);
+        s.history.lineage = old + 1 > now ? old + 1 : now;
         int error = state_save(dir, &s);
         /* Write the boot count last. A node without a boot count has no vote, so an interrupted `haven init`
          * cannot leave a voter with an incomplete state. */
         if (!error)
-                error = state_write_boot_count(dir, old + 1 > now ? old + 1 : now);
+                error = state_write_boot_count(dir, s.history.lineage);
         if (error)
                 snprintf(
                         text, STATE_ERROR_SIZE,

@@ -43,6 +43,7 @@ struct persistent_state {
          * stored. If the arbiter later reports older values, it has lost data. Zero in a file from an earlier
          * release. */
         struct arbiter_watermark arbiter_watermark;
+        struct history history; /* Zero in a file from an earlier release. */
         struct document document;
 };
 

@@ -41,10 +41,11 @@ class Site:
     """alpha is the first primary. `fs` is one type, one for each node, or None if the caller has mounted something at /mnt.
     `prepare` creates the directory. `programs` is {node: havend} for nodes of another release."""
 
-    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW, programs=None):
+    def __init__(self, cluster, names=("alpha", "beta"), fs="ext4", settings="", resources="", prepare="mkdir " + WWW, programs=None,
+                 **named):
         self.names = list(names)
         self.c = cluster(names, service=None, arbiter="ping" if len(names) == 2 else "none",
-                         groups=[GROUP % (", ".join(names), settings, resources)])
+                         groups=[GROUP % (", ".join(names), settings, resources)], **named)
         for i, machine in enumerate(self.c.machines()):
             if fs:
                 machine.add_disk("/mnt", fs=fs if isinstance(fs, str) else fs[i], mib=400)

@@ -108,11 +108,12 @@ REMOVALS = [
      "        for (uint8_t i = 0; i < 0; i++) {", "forced-release-needs-new-epoch"),
     ("who lost its state votes", 6, C,
      "        c->valid = start->state_valid;", "        c->valid = true;", "voter-lost-state-double-vote"),
-    ("an older state file is believed", 6, L,
-     "        if (membership_own_index_matches(c, d) && d->member[c->settings->self].boot > c->self.boot &&\n"
-     "            c->valid) {", "        if (false) {", "restored-state-has-no-vote"),
-    ("an older copy's votes count", 6, C,
-     "d->member[node].boot > c->peer[node].incarnation.boot;", "false;", "restored-earlier-term-has-no-vote"),
+    ("an older state file is believed, and no mark is heeded", 6, [L, H],
+     ["d->member[c->settings->self].boot > c->self.boot &&", "        history_check_message(c, m);\n"], ["false &&", ""],
+     "restored-state-has-no-vote"),
+    ("an older copy's votes count, and no mark is heeded", 6, [C, H],
+     ["d->member[node].boot > c->peer[node].incarnation.boot;", "        history_check_message(c, m);\n"], ["false;", ""],
+     "restored-earlier-term-has-no-vote"),
     ("readmitted at once", 6, L,
      "            instant_before(heard->at, instant_add(c->started, c->timing.dead_with_drift)))", "            false)", "readmission-uses-cluster-timeout"),
     ("readmitted by a leader that needs its vote", 6, S,
@@ -305,13 +306,13 @@ REMOVALS = [
      "                return \"the arbiter disk holds newer information about the cluster than this node has\";\n", "", "disk-older-release-stays-out"),
     ("the witness renews an older term, and a higher one is not heeded", 20, [W, M],
      ["        if (q->term < w->state.term)\n                return false;\n        if (q->term > w->state.term)",
-      "        if (a->highest_term > c->state.term && c->valid)\n                election_raise_term(c, a->highest_term);\n"],
+      "        if (a->highest_term > c->state.term && has_state)\n                election_raise_term(c, a->highest_term);\n"],
      ["        if (q->term > w->state.term)", ""], "witness-renews-no-older-term"),
     ("a foreign term defeats no renewal, and a higher one is not heeded", 21, [D, D, M],
      ["        case ARBITER_RENEW: answer->vote_conflict = highest_peer_term(v) >= request->term; break;\n"
       "        }\n"
       "        set_status_text(v", "        case ARBITER_RENEW: return !find_denial_reason(v, request);",
-      "        if (a->highest_term > c->state.term && c->valid)\n                election_raise_term(c, a->highest_term);\n"],
+      "        if (a->highest_term > c->state.term && has_state)\n                election_raise_term(c, a->highest_term);\n"],
      ["        case ARBITER_RENEW: in_the_way = NULL; break;\n        }\n        set_status_text(v", "        case ARBITER_RENEW: return true;",
       ""], "slow-disk-lost-after-renewals"),
     ("what a strong arbiter renews counts from when its answer came", 24, M,
@@ -611,6 +612,14 @@ REMOVALS = [
     ("mirror: a former primary does not wait for its peer", "M33", MP, "unheard >= 0 &&", "false &&", "mirror-former-primary-waits"),
     ("an owner counts only after its start", 54, G, "        owner_history_record_assignments(c);\n", "", "owners-unfinished-start"),
     ("the owners of an outdated state count", 54, "src/cluster/consensus/leader.c", "owner_history_forget(c);", "", "owners-fence-arbiter"),
+    ("revert: a node ignores what its peers remember", 55, H, "        history_check_message(c, m);\n", "", "revert-forgotten-vote"),
+    ("revert: the witness elects an earlier mark", 55, W, "requester->mark = q->mark;", "", "revert-only-the-witness-knows"),
+    ("revert: a count is announced before it is saved", 55, "src/cluster/consensus/history.c", "c->history.saved.peer[to].count",
+     "c->state.history.peer[to].count", "revert-not-after-power-cuts"),
+    ("revert: a copy counts under a new lineage", 55, "src/cluster/consensus/history.c", "(uint32_t)c->state.history.lineage", "0",
+     "revert-standby-is-not-promoted"),
+    ("revert: only a leader readmits", 55, "src/cluster/consensus/history.c", "                regain_vote_without_leader(c);", ";",
+     "revert-all-machines"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.

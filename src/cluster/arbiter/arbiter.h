@@ -45,12 +45,16 @@
  * `highest_term` or the replicated state is older than what the arbiter has reported before, which means that
  * it was restored from an old copy.
  *
+ * A witness also remembers each requester's latest `mark`, and grants nothing to a requester with an earlier one
+ * (rule 55).
+ *
  * An arbiter that cannot store the replicated state (fence) returns the requester's `newest` as `stored`.
  * docs/internals/safety.md describes the consequences. */
 #pragma once
 
 #include "base/instant.h"
 #include "cluster/document.h"
+#include "cluster/history.h"
 
 #include <stdint.h>
 
@@ -85,7 +89,8 @@ struct arbiter_request {
         /* The highest term and version that the arbiter has reported to the requester; 0: none. An arbiter
          * whose own values are lower must have been restored from an old copy. */
         struct arbiter_watermark watermark;
-        span election, dead; /* the cluster's election timeout and failure timeout */
+        struct history_mark mark; /* of the requester; none if it has no vote */
+        span election, dead;      /* the cluster's election timeout and failure timeout */
         /* How long after a renewal the arbiter must assume that the lease is still valid. This is the failure
          * timeout, or longer for a slow arbiter. */
         span promise_duration;
@@ -102,7 +107,9 @@ struct arbiter_reply {
         /* RENEW was refused because a vote for another node conflicts with it. No renewal can succeed in this
          * term, so the leader needs a higher one. */
         bool vote_conflict;
-        uint32_t highest_term; /* highest term that the arbiter knows; 0: none */
+        bool has_mark;            /* the arbiter remembers marks */
+        struct history_mark mark; /* the latest that it knows of the requester */
+        uint32_t highest_term;    /* highest term that the arbiter knows; 0: none */
         span age; /* if a vote was granted: the time since the arbiter last renewed a lease or was started */
         /* With a granted VOTE: how much longer the leases that the arbiter renewed earlier may last. Needed
          * only if that is longer than the failure timeout minus `age`. */

@@ -153,6 +153,7 @@ enum cas_action cas_arbiter_grant_or_deny(struct cas_arbiter *r, instant now, in
         w->lease_holder = r->lease_holder;
         asked.run_id = FIXED_RUN_ID;
         asked.seq = 1;
+        asked.has_mark = false; /* The store does not remember marks. */
         /* An arbiter that has lost its state regains its vote only by a request made at least one failure
          * timeout after the loss was noticed (rule 6). A real witness recognizes such requests by a new
          * `run_id`. Here the time of the request is known, and is checked directly. */

@@ -66,6 +66,7 @@ void arbiter_prepare_request(struct cluster *c)
                                       .may_readmit = without,
                                       .document = keep ? d : NULL,
                                       .watermark = c->state.arbiter_watermark,
+                                      .mark = history_mark_for_arbiter(c),
                                       .election = c->timing.election,
                                       .dead = c->timing.dead,
                                       .promise_duration = arbiter_failure_timeout(c)};
@@ -176,6 +177,7 @@ void arbiter_strong_on_reply(struct cluster *c, const struct cluster_event *even
                 log_arbiter_unreachable(c, event->text);
                 return;
         }
+        history_check_arbiter_reply(c, a);
         /* Ignore the reply if the request is older than the arbiter's failure timeout. Whatever the arbiter
          * promised in that reply has expired. */
         if (span_between(event->requested_at, c->now).us >= arbiter_failure_timeout(c).us)
@@ -187,11 +189,12 @@ void arbiter_strong_on_reply(struct cluster *c, const struct cluster_event *even
         c->arbiter.stored = a->stored;
         if (a->state_lost)
                 c->arbiter.stored = (struct version){0};
-        if (a->highest_term > c->state.term && c->valid)
+        bool has_state = c->valid || c->state.history.reverted;
+        if (a->highest_term > c->state.term && has_state)
                 election_raise_term(c, a->highest_term);
         /* Adopt the arbiter's replicated state if it is newer than this node's (rule 7). A leader does not
          * adopt it, because the leader's own version is the newest of its term. */
-        if (a->document && c->role != ROLE_LEADER && c->valid &&
+        if (a->document && c->role != ROLE_LEADER && has_state &&
             version_compare(a->document->version, c->state.document.version) > 0)
                 document_adopt(c, a->document, NODE_NONE);
         if (a->vote_conflict && a->type == ARBITER_RENEW && a->term == c->state.term)

@@ -19,7 +19,9 @@ struct witness_request witness_from_arbiter_request(const struct arbiter_request
                                     .may_readmit = request->may_readmit,
                                     .election = request->election,
                                     .dead = request->dead,
-                                    .watermark = request->watermark};
+                                    .watermark = request->watermark,
+                                    .has_mark = true,
+                                    .mark = request->mark};
 
         if (!request->document)
                 return w;
@@ -38,6 +40,8 @@ struct arbiter_reply witness_to_arbiter_reply(const struct witness_reply *a, str
                                       .granted = a->granted,
                                       .state_lost = a->state_lost,
                                       .state_outdated = a->state_outdated,
+                                      .has_mark = a->has_mark,
+                                      .mark = a->mark,
                                       .highest_term = a->highest_term,
                                       .age = a->age,
                                       .stored = a->stored};
@@ -82,6 +86,32 @@ static bool is_stale_request(const struct witness_requester *a, const struct wit
         int order = incarnation_compare(request->incarnation, a->incarnation);
 
         return order < 0 || (order == 0 && request->seq <= a->seq);
+}
+
+void witness_restore_mark(struct witness *w, uint32_t node, struct history_mark mark)
+{
+        struct witness_requester *a = find_or_add_requester(w, node);
+
+        a->mark = mark;
+        a->at = w->started;
+}
+
+/* Returns whether the request comes from the machine that the witness knows under that name (rule 55). A new lineage
+ * takes its place only when the former one has stopped asking, because a clone may run beside the original. */
+static bool admit_requester(const struct witness *w, instant now, struct witness_requester *a,
+                            const struct witness_request *q)
+{
+        /* A running node asks at least once per second, or once per failure timeout if that is longer. */
+        span silence = span_multiply(span_max(span_s(1), q->dead), 2);
+
+        if (!q->has_mark || history_mark_is_none(a->mark))
+                return true;
+        if (q->mark.lineage <= a->mark.lineage)
+                return history_mark_compare(q->mark, a->mark) >= 0;
+        if (q->run_id != w->run_id || span_between(a->at, now).us < silence.us)
+                return false;
+        *a = (struct witness_requester){.node = a->node};
+        return true;
 }
 
 static void store_document_if_newer(struct witness *w, const struct witness_request *request)
@@ -206,11 +236,14 @@ enum witness_action witness_grant_or_deny(struct witness *w, instant now, const 
 
         assert(q->from != 0);
         struct witness_requester *requester = find_or_add_requester(w, q->from);
-        if (is_stale_request(requester, q))
-                return WITNESS_IGNORE_STALE;
-        requester->incarnation = q->incarnation;
-        requester->seq = q->seq;
-        requester->at = now;
+        bool is_admitted = admit_requester(w, now, requester, q);
+        if (is_admitted) {
+                if (is_stale_request(requester, q))
+                        return WITNESS_IGNORE_STALE;
+                requester->incarnation = q->incarnation;
+                requester->seq = q->seq;
+                requester->at = now;
+        }
         finish_wait_after_state_loss(w, now, q);
         *a = (struct witness_reply){.to = q->from,
                                     .incarnation = q->incarnation,
@@ -221,7 +254,9 @@ enum witness_action witness_grant_or_deny(struct witness *w, instant now, const 
                                     .retry = q->run_id != w->run_id};
         /* A request with an outdated `run_id` may be a replay, and is not processed. The answer contains the
          * current `run_id`, so that the node can repeat the request with it. */
-        if (!a->retry) {
+        if (!a->retry && is_admitted) {
+                /* An earlier release erases the mark, because it also drops the node's own history. */
+                requester->mark = q->mark;
                 discard_outdated_state(w, now, q);
                 regain_vote_after_state_loss(w, q);
                 a->granted = w->state.voter && try_grant_request(w, now, q);
@@ -229,6 +264,8 @@ enum witness_action witness_grant_or_deny(struct witness *w, instant now, const 
                  * For a granted renewal, `age` is zero. */
                 a->age = span_between(instant_max(w->started, w->renewed), now);
         }
+        a->has_mark = q->has_mark;
+        a->mark = requester->mark;
         a->state_lost = !w->state.voter;
         a->state_outdated = w->state_outdated;
         a->highest_term = w->state.term;

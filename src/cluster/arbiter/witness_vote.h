@@ -49,6 +49,8 @@ struct witness {
                 struct incarnation incarnation;
                 uint32_t seq;
                 instant at;
+                /* The node's latest mark (rule 55). The caller saves it now and then, and no answer waits for that. */
+                struct history_mark mark;
         } requester[WITNESS_REQUESTERS_MAX];
         struct witness_state state;
 };
@@ -66,6 +68,8 @@ struct witness_request {
         span election, dead;
         /* the highest term and version that this witness has reported to the requester */
         struct arbiter_watermark watermark;
+        bool has_mark; /* false: the requester runs an earlier release */
+        struct history_mark mark;
         struct version version; /* version of `document`; n == 0: the request carries no replicated state */
         size_t document_size;
         const uint8_t *document;
@@ -84,6 +88,8 @@ struct witness_reply {
         bool retry;
         bool granted, state_lost, state_outdated;
         uint8_t storage_error; /* errno with which the witness could not store a vote; for messages only */
+        bool has_mark;
+        struct history_mark mark;
         uint32_t highest_term;
         span age;
         struct version stored;
@@ -109,6 +115,9 @@ enum witness_action {
 /* Initializes the witness. `stored` is the state from disk, or all zeros. `incarnation` becomes the `run_id`,
  * and must be random and not 0. */
 void witness_init(struct witness *w, const struct witness_state *stored, uint64_t incarnation, instant now);
+
+/* Adds a saved mark of the node whose name has the hash `node`, after witness_init(). */
+void witness_restore_mark(struct witness *w, uint32_t node, struct history_mark mark);
 
 /* Grants or denies one request of a node. The answer points into `w`, and is valid until the next call. The
  * answer must not be sent while w->dirty is set; the caller clears that flag when w->state is on disk. If the

@@ -120,6 +120,14 @@ void election_raise_term(struct cluster *c, uint32_t term)
         cluster_request_save(c);
 }
 
+void election_regain_vote(struct cluster *c, uint8_t node)
+{
+        c->valid = c->changed = true;
+        c->state.history.reverted = false;
+        c->state.voted_for = node;
+        cluster_request_save(c);
+}
+
 /* Steps down and starts a new election at once. A leader does this when it cannot renew its lease in the
  * current term, so that it gets a higher term before the existing leases expire. */
 void election_restart(struct cluster *c, const char *why)

@@ -42,16 +42,15 @@ static void regain_vote_after_state_loss(struct cluster *c, uint8_t from, const 
         if (c->valid || !m->readmits || c->state.document.version.n == 0 || !heard ||
             instant_before(heard->at, instant_add(c->started, c->timing.dead_with_drift)))
                 return;
-        c->valid = true;
-        c->state.term = m->term;
-        /* This node may already have voted in this term. Record a vote for the leader, so that it casts no
-         * further one. */
-        c->state.voted_for = from;
+        /* A reverted node has kept its old state, which may lack a version that it had helped to commit. */
+        if (history_awaits_new_boot(c) || version_compare(c->state.document.version, m->newest) < 0 ||
+            version_compare(c->state.document.version, m->committed) < 0)
+                return;
+        election_regain_vote(c, from);
         cluster_log(
                 c, EVENT_MEMBER, CODE_NODE_READMITTED, cluster_node_name(c, c->settings->self),
                 "this node can vote again: its right to vote was restored in election term %u by the cluster leader %s",
                 m->term, cluster_node_name(c, from));
-        cluster_request_save(c);
 }
 
 /* Extends this node's lease by a grant from the leader. Returns whether the grant was accepted and the lease
@@ -166,14 +165,8 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
         if (!belongs_to_this_cluster(c, d) || !check_feature_level(c, d, from))
                 return;
         if (membership_own_index_matches(c, d) && d->member[c->settings->self].boot > c->self.boot &&
-            c->valid) {
-                c->valid = false;
-                cluster_log(
-                        c, EVENT_MEMBER, CODE_STATE_OUTDATED, cluster_node_name(c, c->settings->self),
-                        "this node cannot vote, because its state directory is outdated, possibly restored from a backup (the cluster has seen this node's start counter at %llu, but the directory has only %llu). Stop havend, run 'haven init --force', and start havend",
-                        (unsigned long long)d->member[c->settings->self].boot,
-                        (unsigned long long)c->self.boot);
-        }
+            c->self.boot != 0)
+                history_begin_anew(c, d->member[c->settings->self].boot, "the cluster");
         if (c->weak_commit.n != 0)
                 cluster_log(
                         c, EVENT_SPLIT_BRAIN, CODE_SPLIT_HEALED, cluster_node_name(c, from),

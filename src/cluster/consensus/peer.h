@@ -29,7 +29,7 @@ struct peer_link {
 struct peer_status {
         uint32_t members;
         uint64_t config;
-        bool invalid_voter, leaving, left, detached;
+        bool invalid_voter, reverted, leaving, left, detached;
         uint32_t term;
         uint8_t feature_level;
         struct version newest, committed;

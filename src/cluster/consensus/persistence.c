@@ -52,6 +52,7 @@ void persistence_on_saved(struct cluster *c, uint32_t serial)
 {
         c->changed |= c->persistence.error != 0;
         c->persistence.error = 0;
+        history_on_saved(c);
         if (serial != c->save_serial)
                 c->output->save = true;
         if ((int32_t)(serial - c->saved_serial) <= 0)

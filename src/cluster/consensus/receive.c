@@ -71,6 +71,7 @@ static void store_peer_status(struct cluster *c, struct peer *p, const struct me
         is->config = m->config;
         is->feature_level = m->feature_level;
         is->invalid_voter = m->invalid_voter;
+        is->reverted = m->history.reverted;
         is->leaving = m->leaving;
         is->left = m->left;
         is->detached = m->detached;
@@ -136,6 +137,7 @@ static void process_two_way_peer_message(struct cluster *c, uint8_t from, const 
         c->ever_heard = true;
         store_peer_status(c, p, m);
         store_group_reports(c, m);
+        history_record_peer(c, m);
         for (uint8_t i = 0; i < c->settings->link_count; i++)
                 p->link[i].peer_receives = m->working_links & 1U << i;
         /* Ignore votes, commands and leases from a sender whose digest of the cluster's members differs from
@@ -146,7 +148,8 @@ static void process_two_way_peer_message(struct cluster *c, uint8_t from, const 
                 return;
         }
         cluster_receive_command(c, from, m);
-        if (m->term > c->state.term && !m->invalid_voter)
+        /* A reverted node has kept its term, and would follow no leader of a lower one. */
+        if (m->term > c->state.term && (!m->invalid_voter || m->history.reverted))
                 election_raise_term(c, m->term);
         election_on_message(c, from, m);
         if (m->is_leader && m->term == c->state.term)
@@ -179,6 +182,7 @@ void cluster_receive_message(struct cluster *c, const struct message *m, uint8_t
         if (from >= c->settings->node_count || is_self(c, from) || !is_self(c, m->to))
                 return;
         struct peer *p = &c->peer[from];
+        history_check_message(c, m);
         int order = incarnation_compare(m->incarnation, p->incarnation);
         if (order < 0 || (order == 0 && m->seq <= p->heard_seq))
                 return; /* The message is from an earlier incarnation (rule 13), or is outdated. */
@@ -214,7 +218,8 @@ static void mark_peer_up(struct cluster *c, uint8_t node)
                 c->heard_before & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
         cluster_log(c, was_up ? EVENT_TRACE : EVENT_NODE_UP, CODE_NODE_ONLINE, cluster_node_name(c, node),
                     "online: heartbeats pass in both directions%s",
-                    p->status.invalid_voter
+                    p->status.reverted ? "; the machine was reverted to a snapshot, restored or cloned"
+                    : p->status.invalid_voter
                             ? "; the node cannot vote, because its state file is missing or invalid"
                             : "");
 }

@@ -236,6 +236,7 @@ static void fill_sender_status(const struct cluster *c, instant now, uint8_t to,
         m->config = c->settings->config;
         m->feature_level = cluster_supported_feature_level(c);
         m->invalid_voter = !c->valid;
+        m->history = history_build_report(c, to);
         m->leaving = c->leaving;
         m->resigned = c->resigned;
         m->left = c->left;

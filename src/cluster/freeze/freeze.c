@@ -52,7 +52,8 @@ static bool can_freeze(const struct cluster *c, uint8_t g)
         const struct cluster_group *group = &c->settings->group[g];
         const struct group_ownership *t = &c->ownership[g];
 
-        if (group->freeze_timeout.us == 0 || group->exclusive_data || c->leaving)
+        if (group->freeze_timeout.us == 0 || group->exclusive_data || c->leaving ||
+            history_awaits_new_boot(c))
                 return false;
         /* A weak arbiter cannot prove that no other node has changed the data. */
         if (group->replicated && arbiter_active_type(c) == CLUSTER_ARBITER_WEAK)
@@ -278,6 +279,8 @@ const char *freeze_forced_stop_reason(struct cluster *c, uint8_t g)
 
         if (c->leaving)
                 return "havend is shutting down";
+        if (history_awaits_new_boot(c))
+                return "this machine has gone back in time";
         if (is_dependency_stopping(c, g))
                 return "a group that it depends on is being stopped on this node";
         if (may_obstruct_successor(c, g))

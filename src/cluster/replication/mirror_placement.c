@@ -286,6 +286,18 @@ static struct mirror_verdict judge_after_forced_quorum(const struct mirror_facts
         return v;
 }
 
+/* The records of a reverted copy went back with it, so only the other copies can tell what it lacks (rule 55). */
+static struct mirror_verdict judge_reverted_copy(const struct mirror_facts *f)
+{
+        for (const struct mirror_peer *p = f->peer; p < f->peer + f->peer_count; p++) {
+                if (!has_reported(p))
+                        return verdict(MIRROR_MAY_BE_OUTDATED, -1);
+                if (knows_later_timeline(p, &f->copy) || is_ahead(p, &f->copy))
+                        return verdict(MIRROR_PEER_IS_NEWER, p->node);
+        }
+        return verdict(MIRROR_READY, -1);
+}
+
 static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_facts *f)
 {
         const struct mirror_copy *c = &f->copy;
@@ -300,6 +312,8 @@ static struct mirror_verdict judge(struct mirror_memory *m, const struct mirror_
                 return judge_first_primary(m, f);
         if (c->fork_timeline)
                 return judge_forked_node(f);
+        if (f->reverted && judge_reverted_copy(f).obstacle != MIRROR_READY)
+                return judge_reverted_copy(f);
         if (f->in_doubt && judge_after_forced_quorum(f).obstacle != MIRROR_READY)
                 return judge_after_forced_quorum(f);
         if (mirror_placement_lacks_final_changes(f) && f->stopped_node != f->self &&
@@ -464,11 +478,20 @@ static struct mirror_report build_report(const struct mirror_memory *m, const st
                                                       (!c->is_primary && (d->comparing || !c->connected)),
                                       .position = c->position,
                                       .opened = c->opened,
-                                      .unpublished = c->unpublished,
+                                      .unpublished = c->unpublished && !f->reverted,
                                       .has_flags = true,
                                       .flags = flags,
                                       .stopped = stopped,
                                       .base = c->fork_base};
+}
+
+static bool ends_revert(const struct mirror_facts *f)
+{
+        const struct mirror_copy *c = &f->copy;
+
+        if (c->content != MIRROR_CONTENT_COPY)
+                return c->content != MIRROR_CONTENT_UNKNOWN;
+        return f->duty >= MIRROR_DUTY_PROMOTED || (c->connected && is_set(c->up_to_date_at));
 }
 
 struct mirror_decision mirror_placement_decide(struct mirror_memory *m, const struct mirror_facts *f)
@@ -479,6 +502,7 @@ struct mirror_decision mirror_placement_decide(struct mirror_memory *m, const st
         observe(m, f);
         d.source = follow_source(m, f);
         d.verdict = judge(m, f);
+        d.ends_revert = ends_revert(f);
         d.lag = lag_of(m);
         d.timeline_floor = timeline_floor(m, f);
         decide_preference(m, f, &d);

@@ -99,6 +99,7 @@ struct mirror_facts {
         span loss, start_wait; /* the settings */
         bool weak_arbiter;     /* another node might have run the group without this node's knowledge */
         bool in_doubt;         /* the group has not run since an operator forced the quorum (M36) */
+        bool reverted; /* the machine may have gone back in time since the copy last counted (rule 55) */
         enum mirror_duty duty;
         struct epoch served; /* the epoch in which this node last served */
         struct mirror_copy copy;
@@ -169,6 +170,7 @@ struct mirror_decision {
         bool comparing; /* the owner misses heartbeats, so the replicas exchange their positions */
         int source;     /* the node that completes the other copies; can be this node */
         bool yields; /* this node must follow the next primary even if it has changes that the primary lacks */
+        bool ends_revert; /* The copy counts again, or there is none, so `reverted` no longer applies. */
         struct mirror_report report;
 };
 

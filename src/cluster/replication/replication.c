@@ -296,6 +296,14 @@ static void track_own_sync_state(struct cluster *c, uint8_t g)
                 k->was_out_of_sync = false;
 }
 
+void replication_forget_copies(struct cluster *c)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                c->replication[g].state = REPLICA_DATA_UNKNOWN;
+                c->replication[g].was_out_of_sync = false;
+        }
+}
+
 static void track_peer_replicas(struct cluster *c, uint8_t g)
 {
         struct group_replication *k = &c->replication[g];
@@ -430,6 +438,9 @@ static struct replication_instructions build_replication_instructions(const stru
                 s.source = s.upstream == NODE_NONE && !holds_group(c, g) ? replication_choose_source(c, g, a)
                                                                          : NODE_NONE;
         }
+        s.may_mark &= !history_awaits_new_boot(c);
+        s.lineage = cluster_lineage(c);
+        s.unconfirmed = !history_is_confirmed_by(c, group_node_mask(c, g));
         s.strict = c->settings->group[g].strict;
         s.has_older_peer = has_older_peer(c, g);
         s.asynchronous = asynchronous_replicas(c, g) & ~s.sync_set;
@@ -452,7 +463,9 @@ static bool instructions_equal(const struct replication_instructions *a,
                a->upstream == b->upstream && a->source == b->source && a->wait == b->wait &&
                a->may_join == b->may_join && a->strict == b->strict && a->asynchronous == b->asynchronous &&
                epoch_equal(a->data_choice, b->data_choice) && a->stale == b->stale &&
-               a->superseded == b->superseded && a->slow == b->slow && a->has_older_peer == b->has_older_peer;
+               a->superseded == b->superseded && a->slow == b->slow &&
+               a->has_older_peer == b->has_older_peer && a->lineage == b->lineage &&
+               a->unconfirmed == b->unconfirmed;
 }
 
 void replication_update_instructions(struct cluster *c)
@@ -509,12 +522,15 @@ void replication_handle_event(struct cluster *c, const struct cluster_event *eve
                 on_primary_report(c, event);
                 return;
         }
-        c->changed |= k->state != event->replica_state || k->settled_revision != event->settled_revision ||
+        /* Under a former lineage, the engine does not know yet whether its records apply (rule 55). */
+        enum replica_data_state state =
+                event->lineage == cluster_lineage(c) ? event->replica_state : REPLICA_DATA_UNKNOWN;
+        c->changed |= k->state != state || k->settled_revision != event->settled_revision ||
                       k->is_new != event->is_new_copy;
         k->is_new = event->is_new_copy;
         k->write_ms = event->write_ms;
         k->settled_revision = event->settled_revision;
-        k->state = event->replica_state;
+        k->state = state;
         k->position = event->position;
 }
 

@@ -159,7 +159,13 @@ static void explain_online(const struct cluster *c, uint8_t node, instant now, s
         const struct peer *p = &c->peer[node];
         bool self = is_self(c, node);
 
-        if (self ? !c->valid : p->status.invalid_voter) {
+        if (self ? c->state.history.reverted : p->status.reverted) {
+                state_reason_set(
+                        r, CODE_STATE_OUTDATED,
+                        "the node cannot vote, because it was reverted to a snapshot, restored or cloned");
+                state_reason_add_advice(
+                        r, "it rejoins automatically when the other nodes and the arbiter are online");
+        } else if (self ? !c->valid : p->status.invalid_voter) {
                 state_reason_set(r, CODE_STATE_INVALID,
                                  "the node cannot vote, because its state file is missing or invalid");
                 state_reason_add_advice(

@@ -264,6 +264,11 @@ static bool are_files_in_doubt(void *user, const char *group)
         return a && a->files_in_doubt;
 }
 
+static uint32_t get_lineage(void *user)
+{
+        return ((const struct core *)user)->lineage;
+}
+
 static struct engine_owner_history get_owner_history(void *user, const char *group)
 {
         const struct core *core = user;
@@ -388,6 +393,7 @@ static int open_modules(struct core *core)
                 .is_offline = is_node_offline,
                 .is_cut_off = is_cut_off,
                 .are_files_in_doubt = are_files_in_doubt,
+                .get_lineage = get_lineage,
                 .get_owner_history = get_owner_history,
                 .awaits_repair = awaits_repair,
                 .should_hold = should_hold,

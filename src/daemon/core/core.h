@@ -183,6 +183,8 @@ struct core {
         bool saving;
         int save_error;       /* result of the last state file write: 0 or a negative errno */
         uint32_t save_serial; /* serial number of the state that is being written */
+        /* The lineage at the start of haven-core. A later one must not be recorded for a mirror that is still running. */
+        uint32_t lineage;
 
         char lease_gate_error[VIP_GATE_TEXT_SIZE]; /* why the eBPF lease filter is unavailable, or "" */
         struct protections protections;
@@ -480,6 +482,8 @@ int core_state_writer_open(struct core *core);
 void core_state_writer_close(struct core *core);
 /* Starts to write the state file in a worker thread. Does nothing while a write is in progress. */
 void core_save_state(struct core *core);
+/* Like core_save_state(), but for a write that nothing waits for (cluster_output.save_history). */
+void core_save_history(struct core *core);
 /* Schedules a write of the state file even if nothing has changed, to verify that the file is writable. */
 void core_schedule_state_save(struct core *core);
 /* Reads the state file into `ret_start`. If the file is missing, damaged or belongs to another node, logs the

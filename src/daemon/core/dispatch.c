@@ -242,10 +242,16 @@ static void apply_cluster_output(struct core *core)
                 core_on_command_done(core, &output->completed[i]);
         if (output->save)
                 core_save_state(core);
+        else if (output->save_history)
+                core_save_history(core);
         if (output->arbiter_request.type != ARBITER_NO_REQUEST)
                 core_arbiter_send_request(core);
         if (output->renumber)
                 core_schedule_restart(core, "the cluster membership has changed");
+        if (output->new_boot) {
+                core->inherited.shared->boot = output->new_boot;
+                core_schedule_restart(core, "this machine has gone back in time");
+        }
         if (output->exit && cluster_detach_progress(core->cluster)->state == DETACH_EXITING)
                 core_detach_exit(core);
         else if (output->exit)
@@ -380,6 +386,7 @@ void core_init_cluster(struct core *core)
         start.now = instant_now();
         core->dispatching = true;
         cluster_init(core->cluster, core->settings, &start, &core->output);
+        core->lineage = cluster_lineage(core->cluster);
         core_record_added_exclusive_data(core);
         core_restart_times_load(core);
         core_saved_pauses_load(core);

@@ -26,7 +26,9 @@ struct state_writer {
         const char *dir;
         struct core *core;
         struct worker_thread *worker;
+        bool is_awaited; /* The state machine needs the present write, or the next one, for more than its history. */
         /* The following fields belong to the worker thread while it is busy. */
+        uint64_t new_boot; /* a boot count that must be written too, or 0 */
         struct persistent_state state;
         int error;
 };
@@ -35,7 +37,9 @@ static void save_in_worker(void *user)
 {
         struct state_writer *w = user;
 
-        w->error = state_save(w->dir, &w->state);
+        w->error = w->new_boot ? state_write_boot_count(w->dir, w->new_boot) : 0;
+        if (!w->error)
+                w->error = state_save(w->dir, &w->state);
 }
 
 static void report_save_failure(struct core *core, int error)
@@ -112,13 +116,11 @@ void core_schedule_state_save(struct core *core)
                 uv_timer_start(&core->save_timer, on_save_timer, SAVE_RETRY_MS, 0);
 }
 
-void core_save_state(struct core *core)
+static void begin_save(struct core *core)
 {
         struct cluster_state from;
         struct persistent_state s = {0};
 
-        if (core->saving)
-                return; /* The state machine asks again when the current write has ended. */
         cluster_state_to_save(core->cluster, &from, &core->save_serial);
         text_copy(s.node, sizeof(s.node), core->config->node[core->self].name);
         s.valid = from.voter;
@@ -126,13 +128,37 @@ void core_save_state(struct core *core)
         s.voted_for = from.voted_for;
         s.committed = from.committed;
         s.arbiter_watermark = from.arbiter_watermark;
+        s.history = from.history;
         s.document = from.document;
         core->saving = !worker_is_busy(core->writer->worker);
         if (core->saving) {
                 core->writer->state = s;
+                core->writer->new_boot =
+                        s.history.reverted && s.history.lineage > core->inherited.shared->boot
+                                ? s.history.lineage
+                                : 0;
                 worker_request_run(core->writer->worker);
         }
+}
+
+void core_save_state(struct core *core)
+{
+        if (!core->saving)
+                begin_save(core);
+        else if (core->writer->is_awaited)
+                return; /* The state machine asks again when the current write has ended. */
+        core->writer->is_awaited = true;
         uv_timer_start(&core->save_timer, on_save_timer, SAVE_TIMEOUT_MS, 0);
+}
+
+void core_save_history(struct core *core)
+{
+        if (core->saving)
+                return;
+        begin_save(core);
+        core->writer->is_awaited = false;
+        /* A disk that is frozen for a snapshot is no fault until a write is needed. */
+        uv_timer_start(&core->save_timer, on_save_timer, SAVE_INTERVAL_MS, 0);
 }
 
 /* Discards the nodes and the group assignments of a saved state. The caller does this when the node list has
@@ -181,6 +207,7 @@ void core_load_state(struct core *core, struct cluster_start_params *ret_start)
                         core->options.state_dir, s.node);
                 return;
         }
+        to->history = s.history;
         if (core->inherited.shared->boot == 0)
                 /* The supervisor could not increment the persistent count of havend starts (`boot`), and has
                  * already logged that. Without this count, the node starts without the right to vote. */

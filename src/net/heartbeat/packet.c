@@ -507,6 +507,17 @@ static void encode_penalty(struct writer *w, uint16_t penalty)
         writer_end_part(w, content);
 }
 
+static void encode_history(struct writer *w, const struct history_report *h)
+{
+        if (!h->present)
+                return;
+        uint8_t *content = writer_begin_field(w, SECTION_HISTORY);
+        writer_put_u8(w, h->reverted);
+        history_mark_put(w, h->own);
+        history_mark_put(w, h->heard);
+        writer_end_part(w, content);
+}
+
 static void encode_clamped_u32(struct writer *w, int64_t n)
 {
         writer_put_u32(w, n < 0 ? 0 : n > UINT32_MAX ? UINT32_MAX : (uint32_t)n);
@@ -582,6 +593,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         encode_replica_details(&w, m, SECTION_LAST_SYNC_SETS);
         encode_delayed_stops(&w, m);
         encode_replica_details(&w, m, SECTION_WRITE_TIMES);
+        encode_history(&w, &m->history);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -762,6 +774,14 @@ static void decode_delay_report(struct reader *r, struct delay_report *report, b
         *good = *good && report->summary.source < DELAY_SOURCE_COUNT;
 }
 
+static void decode_history(struct reader *r, struct history_report *h)
+{
+        h->present = true;
+        h->reverted = reader_get_u8(r) & 1;
+        h->own = history_mark_get(r);
+        h->heard = history_mark_get(r);
+}
+
 static void decode_restart_report(struct reader *r, struct restart_report *report)
 {
         report->present = true;
@@ -819,6 +839,7 @@ static enum packet_result decode_section(uint8_t tag, struct reader *r, struct m
         case SECTION_PARTIAL: packet_decode_partial_groups(r, m, &good); break;
         case SECTION_PLANNED: packet_decode_planned(r, m); break;
         case SECTION_DELAYED_STOPS: decode_delayed_stops(r, m); break;
+        case SECTION_HISTORY: decode_history(r, &m->history); break;
         case SECTION_PIGGYBACK:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:

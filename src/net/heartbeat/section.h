@@ -82,6 +82,8 @@ enum packet_section_tag {
         /* For each group with replica_report.write_ms: group u32, milliseconds u16. Must come after
          * SECTION_REPLICA_REPORTS. */
         SECTION_WRITE_TIMES,
+        /* struct history_report: flags u8 (1 `reverted`); then `own` and `heard`, each lineage u64 and count u64 */
+        SECTION_HISTORY,
         SECTION_TAG_COUNT,
 };
 

@@ -22,6 +22,7 @@
 #define FIELD_DOCUMENT      1
 #define FIELD_WATERMARK     2
 #define FIELD_STORAGE_ERROR 3
+#define FIELD_MARK          4
 #define FIELD_REQUIRED      0x80
 
 /* Largest timeout that a request may contain: one year, in microseconds. */
@@ -54,6 +55,14 @@ static void encode_watermark(struct writer *w, const struct arbiter_watermark *w
         writer_end_part(w, content);
 }
 
+static void encode_mark(struct writer *w, struct history_mark mark)
+{
+        uint8_t *content = writer_begin_field(w, FIELD_MARK);
+
+        history_mark_put(w, mark);
+        writer_end_part(w, content);
+}
+
 static int encoded_length(const struct writer *w, const uint8_t *body)
 {
         return w->failed ? -EMSGSIZE : (int)(w->at - body);
@@ -80,6 +89,8 @@ int witness_request_encode(const struct witness_request *request, uint8_t *body,
                 encode_watermark(&w, &request->watermark);
         if (request->version.n)
                 encode_replicated_state(&w, request->document, request->document_size, &request->version);
+        if (request->has_mark)
+                encode_mark(&w, request->mark);
         return encoded_length(&w, body);
 }
 
@@ -109,6 +120,8 @@ int witness_reply_encode(const struct witness_reply *reply, uint8_t *body, size_
                 writer_put_u8(&w, reply->storage_error);
                 writer_end_part(&w, content);
         }
+        if (reply->has_mark)
+                encode_mark(&w, reply->mark);
         return encoded_length(&w, body);
 }
 
@@ -150,6 +163,35 @@ static enum packet_result decode_optional_fields(struct reader *r, struct arbite
         return r->failed ? PACKET_BAD_LENGTH : PACKET_ACCEPTED;
 }
 
+static bool find_field(struct reader fields, uint8_t wanted, struct reader *ret_content)
+{
+        while (!fields.failed && reader_remaining(&fields) > 0) {
+                uint8_t tag = reader_get_u8(&fields);
+
+                reader_get_part(&fields, ret_content);
+                if (!fields.failed && tag == wanted)
+                        return true;
+        }
+        return false;
+}
+
+static uint8_t decode_storage_error(struct reader fields)
+{
+        struct reader content;
+
+        return find_field(fields, FIELD_STORAGE_ERROR, &content) ? reader_get_u8(&content) : 0;
+}
+
+static bool decode_mark(struct reader fields, struct history_mark *ret_mark)
+{
+        struct reader content;
+
+        if (!find_field(fields, FIELD_MARK, &content))
+                return false;
+        *ret_mark = history_mark_get(&content);
+        return true;
+}
+
 enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct witness_request *ret_request)
 {
         struct witness_request *request = ret_request;
@@ -176,21 +218,9 @@ enum packet_result witness_request_decode(const uint8_t *body, size_t n, struct 
         request->type = (enum arbiter_request_type)ask;
         request->election = span_us((int64_t)election);
         request->dead = span_us((int64_t)dead);
+        request->has_mark = decode_mark(r, &request->mark);
         return decode_optional_fields(&r, &request->watermark, &request->version, &request->document,
                                       &request->document_size);
-}
-
-static uint8_t decode_storage_error(struct reader fields)
-{
-        while (!fields.failed && reader_remaining(&fields) > 0) {
-                struct reader content;
-                uint8_t tag = reader_get_u8(&fields);
-
-                reader_get_part(&fields, &content);
-                if (!fields.failed && tag == FIELD_STORAGE_ERROR)
-                        return reader_get_u8(&content);
-        }
-        return 0;
 }
 
 enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct witness_reply *ret_answer)
@@ -223,5 +253,6 @@ enum packet_result witness_reply_decode(const uint8_t *body, size_t n, struct wi
         reply->state_outdated = flags & REPLY_STATE_OUTDATED;
         reply->age = span_us((int64_t)age);
         reply->storage_error = decode_storage_error(r);
+        reply->has_mark = decode_mark(r, &reply->mark);
         return decode_optional_fields(&r, NULL, NULL, &reply->document, &reply->document_size);
 }

@@ -162,6 +162,7 @@ static void load_cluster_states(struct witness_process *p)
                         randombytes_buf(&incarnation, sizeof(incarnation));
                 while (incarnation == 0);
                 witness_init(&s->witness, &stored, incarnation, instant_now());
+                witness_marks_load(s);
                 s->refilled = instant_now();
                 log_info(
                         "%s: %s, election term %u", s->name,

@@ -166,7 +166,7 @@ void witness_file_save(struct witness_process *p, struct served_cluster *s,
 /* --- Storage check --- */
 
 /* Tests periodically that the state directory of haven-witness is writable. In normal operation the witness
- * writes nothing, so a full or read-only file system would otherwise be noticed only when a vote is needed.
+ * writes no vote, so a full or read-only file system would otherwise be noticed only when a vote is needed.
  * The test uses a file of its own, and no response waits for it. */
 
 #define TEST_FILE    ".write-test"
@@ -178,9 +178,12 @@ static void write_test_file(uv_work_t *work)
 {
         static const uint8_t zeros[WITNESS_FILE_SIZE_MAX];
         struct witness_storage_check *c = work->data;
+        const struct witness_process *p = c->timer.data;
 
         c->result = file_replace(TEST_FILE, zeros, c->size, 0600);
         unlink(TEST_FILE);
+        for (size_t i = 0; i < p->served_count; i++)
+                witness_marks_write(&p->served[i]);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -208,9 +211,11 @@ static void on_timer(uv_timer_t *timer)
         struct witness_storage_check *c = &p->storage;
         size_t document = 0;
 
-        for (size_t i = 0; i < p->served_count; i++)
+        for (size_t i = 0; i < p->served_count; i++) {
+                witness_marks_prepare(&p->served[i]);
                 if (p->served[i].witness.state.document_size > document)
                         document = p->served[i].witness.state.document_size;
+        }
         c->size = WITNESS_FILE_SIZE_MAX - DOCUMENT_BYTES_MAX + document;
         c->started = instant_now();
         c->busy = uv_queue_work(p->loop, &c->work, write_test_file, on_test_file_written) == 0;
@@ -228,6 +233,10 @@ void witness_storage_check_stop(struct witness_process *p)
 {
         while (p->storage.busy)
                 uv_run(p->loop, UV_RUN_ONCE);
+        for (size_t i = 0; i < p->served_count; i++) {
+                witness_marks_prepare(&p->served[i]);
+                witness_marks_write(&p->served[i]);
+        }
         uv_close((uv_handle_t *)&p->storage.timer, NULL);
 }
 

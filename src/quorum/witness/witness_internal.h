@@ -44,6 +44,15 @@ struct witness_write_job {
         int error;
 };
 
+#define WITNESS_MARKS_SIZE_MAX (5 + 20 * WITNESS_REQUESTERS_MAX + WITNESS_FILE_HASH_SIZE)
+
+/* The content of a cluster's file of marks. It belongs to the worker thread while the storage check is busy. */
+struct witness_marks_file {
+        bool is_unsaved;
+        size_t n;
+        uint8_t bytes[WITNESS_MARKS_SIZE_MAX];
+};
+
 /* Maximum number of requests that are queued while their cluster's state is being written. Further requests
  * are dropped, and the nodes repeat them. */
 #define WITNESS_QUEUE_MAX 4
@@ -72,6 +81,7 @@ struct served_cluster {
         unsigned key_errors;
         struct witness_process *process;
         struct witness_write_job write_job;
+        struct witness_marks_file marks;
         void (*on_written)(struct served_cluster *s, int error);
         struct { /* The answer to send once the state is on disk. */
                 uv_udp_t *udp;
@@ -126,9 +136,15 @@ void witness_file_load(struct witness_process *p, struct served_cluster *s);
 void witness_file_save(struct witness_process *p, struct served_cluster *s,
                        void (*done)(struct served_cluster *s, int error));
 
-/* Starts the periodic write test of the state directory. */
+void witness_marks_load(struct served_cluster *s); /* Call this after witness_init(). */
+/* Copies the present marks into `s->marks`, which witness_marks_write() saves if they have changed. That function
+ * blocks. */
+void witness_marks_prepare(struct served_cluster *s);
+void witness_marks_write(struct served_cluster *s);
+
+/* Starts the periodic write test of the state directory, which also saves the marks. */
 void witness_storage_check_start(struct witness_process *p);
-/* Waits for a running write test to finish, and closes the timer. Afterwards the event loop must run once
+/* Waits for a running write test to finish, saves the marks, and closes the timer. Afterwards the event loop must run once
  * more, so that libuv can complete the close. */
 void witness_storage_check_stop(struct witness_process *p);
 /* Returns 0 if a vote could be stored at present, and otherwise a negative errno. */

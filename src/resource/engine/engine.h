@@ -148,6 +148,8 @@ struct engine_setup {
         bool (*is_cut_off)(void *user, const char *group, int node);
         /* Returns true if nodes that were declared off might have newer files of the group. May be NULL. */
         bool (*are_files_in_doubt)(void *user, const char *group);
+        /* Returns a number that changes when this node has lost its state or gone back in time. May be NULL. */
+        uint32_t (*get_lineage)(void *user);
         struct engine_owner_history (*get_owner_history)(void *user, const char *group); /* May be NULL. */
         /* Returns true if an operator has been asked to repair the resource (rule 51). May be NULL. */
         bool (*awaits_repair)(void *user, const char *group, const char *resource);

@@ -22,12 +22,14 @@ import recordings
 import scenes
 import shared_disks
 import tracing
+from database_pair import Pair
 from invitations import Invitation
 from lab import wait_for
 from lab.cloud_hetzner import HetznerAlias
 from lab.etcd import Etcd
 from lab.haven import NO_DEATH, group_text, haven_program, run
 from lab.probe import ECHO_PORT, start_echo
+from lab.snapshots import Snapshot, read_history
 from lab.tools import build, built
 from lab.upgrades import restart
 from local_formats import files
@@ -84,9 +86,13 @@ def test_shared_state(cluster):
          [("memory", memory_file(c["alpha"].pid("supervisor"), "haven-ledger"))])
 
 
+def packet_bodies(key, messages, name):
+    return [body for message in messages if message.startswith(b"HAVN") and (body := ciphers.open_packet(key, name, message))]
+
+
 def save_packets(calls, key):
     def bodies(messages, name):
-        return [body for message in messages if message.startswith(b"HAVN") and (body := ciphers.open_packet(key, name, message))]
+        return packet_bodies(key, messages, name)
 
     posts = {}
     for body in bodies(sent(calls, "haven-core"), b"lab") + bodies(received(calls, "haven-core"), b"lab"):
@@ -286,6 +292,38 @@ def test_database_unit(lab, servers):
          [("locked", first(to_core, b'"locked"')), ("suspended", first(to_core, b'"suspended"')),
           ("stopped", first(to_core, b'"out_of_service"')), ("moving", first(to_helper, b'"moving"')),
           ("replay", first(to_helper, b'"replay"'))])
+
+
+def test_history(request, lab):
+    p = Pair(request, lab, "postgresql", timing={"heartbeat": "200ms", "dead": "8s"})
+    c, node = p.c, p.c["beta"]
+    snapshot = Snapshot(node)
+    snapshot.wait_outdated(witness=True)
+    c.power_cut("beta")
+    c.power_cut("alpha")
+    snapshot.revert()
+    c.witness.daemon.stop(60)
+    c.power_on("beta")
+    wait_for(node.status, 60, "havend answers")
+    trace = Trace(node)
+    c.witness.start()
+    wait_for(lambda: b"suspect" in dict(files(node.state_dir + "-data", "shop.main/memory"))["shop.main/memory"], 60, "the record")
+    wait_for(lambda: read_history(node)["lineage"] != snapshot.history["lineage"], 60, "the new lineage is saved")
+    stored = [*files(node.state_dir, "cluster"), *files(node.state_dir + "-data", "shop.main/memory")]
+    c.power_on("alpha")
+    c.wait_status(lambda s: s["quorum"]["votes"] == 3, "beta votes again", timeout=60)
+    p.wait_synchronous()
+    wait_for(lambda: read_history(node)["witness"] > snapshot.history["witness"] + 2, 60, "the witness knows the new lineage")
+    calls = trace.end()
+    c.witness.daemon.stop(60)
+    key = ciphers.read_key(c.key_path)
+    heartbeats, to_witness = (packet_bodies(key, sent(calls, "haven-core"), name) for name in (b"lab", b"lab/witness"))
+    save("history", "The files, packets and messages of beta, which was reverted to a snapshot, and the witness's marks afterward.",
+         [*stored, *files(c.witness.state_dir, "lab.history"),
+          ("heartbeat", next(body for body in heartbeats if dict(fields(body[48:]))[30][-1])),
+          ("request", to_witness[-1]), ("reply", packet_bodies(key, received(calls, "haven-core"), b"lab/witness")[-1]),
+          ("desired", first(received(calls, "haven-data", 3), b'"unconfirmed"')),
+          ("observed", first(sent(calls, "haven-data", 3), b'"lineage"'))])
 
 
 def build_with_release(directory, end, code):

@@ -19,19 +19,36 @@ import shared_disks
 from lab import now, wait_for
 from lab.alerts import HOOK
 from lab.haven import NO_DEATH
+from lab.snapshots import was_recognized
 from lab.tools import built
 from lab.watched import checks, wait_text
 
 attach = shared_disks.attach
 
 
-def test_cluster_resumes_from_its_state_directories(lab, cluster):
+def restore_state_directories(lab, cluster):
     c, witness, _ = scenes.monitored_pair(lab, cluster)
     for name, data in recordings.load("4301bd2a/state.txt"):
         machine, _, file = name.partition("/")
         path = pathlib.Path(witness.state_dir if machine == "witness" else c[machine].state_dir, file)
         path.parent.mkdir(exist_ok=True)
         path.write_bytes(data)
+    return c, witness
+
+
+def test_witness_reads_its_recorded_marks(lab, cluster):
+    """The nodes' state directories are older than the marks."""
+    c, witness = restore_state_directories(lab, cluster)
+    pathlib.Path(witness.state_dir, "lab.history").write_bytes(dict(recordings.load("next/history.txt"))["lab.history"])
+    witness.start()
+    for node in c.nodes.values():
+        node.start()
+    wait_for(lambda: all(map(was_recognized, c.nodes.values())), 60, "both nodes are recognized", 0.2)
+    c.wait_group("web", "beta", timeout=120)
+
+
+def test_cluster_resumes_from_its_state_directories(lab, cluster):
+    c, witness = restore_state_directories(lab, cluster)
     witness.start()
     served, = witness.status()["clusters"]
     assert (served["state"], served["term"], served["document"]) == ("voter", 2, "2.1.4"), served

@@ -133,6 +133,24 @@ static void test_forced_quorum_needs_the_other_copies(void **state)
         assert_int_equal(after(1).verdict.obstacle, MIRROR_READY);
 }
 
+static void test_reverted_primary_is_compared_with_the_other_copies(void **state)
+{
+        facts.copy.opened = FIRST;
+        facts.copy.unpublished = true;
+        report_position(peer, FIRST, 20, 0);
+        assert_int_equal(after(0).verdict.obstacle, MIRROR_READY);
+        facts.reverted = true;
+        assert_int_equal(after(0).verdict.obstacle, MIRROR_PEER_IS_NEWER);
+        assert_false(after(0).report.unpublished);
+        peer->offline = true;
+        assert_int_equal(after(60).verdict.obstacle, MIRROR_MAY_BE_OUTDATED);
+        report_position(peer, FIRST, 10, 0);
+        assert_int_equal(after(0).verdict.obstacle, MIRROR_READY);
+        assert_false(after(0).ends_revert);
+        facts.duty = MIRROR_DUTY_PROMOTED;
+        assert_true(after(0).ends_revert);
+}
+
 static void test_takeover_outranks_any_restart(void **state)
 {
         replicate_from_peer();
@@ -215,6 +233,7 @@ int main(void)
                 cmocka_unit_test_setup(test_lag_ends_when_the_owner_stops_serving, set_up),
                 cmocka_unit_test_setup(test_former_primary_waits_only_under_a_weak_arbiter, set_up),
                 cmocka_unit_test_setup(test_forced_quorum_needs_the_other_copies, set_up),
+                cmocka_unit_test_setup(test_reverted_primary_is_compared_with_the_other_copies, set_up),
                 cmocka_unit_test_setup(test_takeover_outranks_any_restart, set_up),
                 cmocka_unit_test_setup(test_random_bits_decide_nothing, set_up),
                 cmocka_unit_test_setup(test_primary_yields_until_it_writes, set_up),

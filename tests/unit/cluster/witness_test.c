@@ -215,6 +215,53 @@ static void restored_state_is_invalid(void **state)
         assert_true(w.state.voter && w.state.term == 6);
 }
 
+static struct witness_reply renew_with_mark(struct witness *w, int64_t at_s, uint64_t boot,
+                                            struct history_mark mark)
+{
+        struct witness_request q = question(ARBITER_RENEW, ALPHA, 3);
+        struct witness_reply a;
+
+        q.incarnation.boot = boot;
+        q.has_mark = true;
+        q.mark = mark;
+        assert_int_equal(witness_grant_or_deny(w, (instant){span_s(at_s).us}, &q, &a), WITNESS_SEND_REPLY);
+        return a;
+}
+
+static void clone_does_not_displace_the_original(void **state)
+{
+        static struct witness w;
+        const struct witness_state kept = {.voter = true, .term = 3};
+
+        witness_init(&w, &kept, LIFE, (instant){1});
+        witness_restore_mark(&w, ALPHA, (struct history_mark){5, 20});
+        struct witness_reply a = renew_with_mark(&w, 10, 6, (struct history_mark){5, 10});
+        assert_true(!a.granted && a.has_mark && a.mark.lineage == 5 && a.mark.count == 20);
+        /* The clone has lost its vote. */
+        assert_false(renew_with_mark(&w, 10, 70, (struct history_mark){0}).granted);
+        assert_true(renew_with_mark(&w, 11, 5, (struct history_mark){5, 21}).granted);
+        /* Cloned nodes have readmitted each other. */
+        assert_false(renew_with_mark(&w, 12, 70, (struct history_mark){70, 10}).granted);
+        assert_true(renew_with_mark(&w, 12, 5, (struct history_mark){5, 22}).granted);
+        /* The original has stopped asking. */
+        assert_true(renew_with_mark(&w, 14, 70, (struct history_mark){70, 10}).granted);
+        assert_false(renew_with_mark(&w, 20, 5, (struct history_mark){5, 23}).granted);
+}
+
+static void downgraded_node_is_not_taken_for_a_reverted_one(void **state)
+{
+        static struct witness w;
+        const struct witness_state kept = {.voter = true, .term = 3};
+        struct witness_request q = question(ARBITER_RENEW, ALPHA, 3);
+        struct witness_reply a;
+
+        witness_init(&w, &kept, LIFE, (instant){1});
+        witness_restore_mark(&w, ALPHA, (struct history_mark){5, 20});
+        assert_int_equal(witness_grant_or_deny(&w, (instant){2}, &q, &a), WITNESS_SEND_REPLY);
+        assert_true(a.granted && !a.has_mark);
+        assert_true(renew_with_mark(&w, 1, 5, (struct history_mark){0}).granted);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -223,6 +270,8 @@ int main(void)
                 cmocka_unit_test(duplicate_and_outdated_requests_are_ignored),
                 cmocka_unit_test(stateless_witness_is_readmitted_after_the_timeout),
                 cmocka_unit_test(restored_state_is_invalid),
+                cmocka_unit_test(clone_does_not_displace_the_original),
+                cmocka_unit_test(downgraded_node_is_not_taken_for_a_reverted_one),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

@@ -6,6 +6,7 @@
 #include "base/parse.h"
 #include "base/text.h"
 #include "cluster/arbiter/cas_arbiter.h"
+#include "net/heartbeat/packet.h"
 #include "net/heartbeat/witness_protocol.h"
 #include "quorum/etcd/ipc.h"
 #include "state/shared_state.h"
@@ -13,8 +14,9 @@
 
 #include <sys/mman.h>
 
-#define STATE "4301bd2a/state.txt"
-#define BOOT  1798979569
+#define STATE   "4301bd2a/state.txt"
+#define HISTORY "next/history.txt"
+#define BOOT    1798979569
 
 enum { ALPHA, BETA };
 
@@ -122,6 +124,53 @@ static void test_witness_packets(void **state)
         assert_bytes_as_recorded(r, body, (size_t)witness_reply_encode(&reply, body, sizeof(body)));
 }
 
+static void assert_mark(struct history_mark mark, uint64_t lineage, uint64_t count)
+{
+        assert_int_equal(mark.lineage, lineage);
+        assert_int_equal(mark.count, count);
+}
+
+static void test_history(void **state)
+{
+        const uint64_t first = 1799569657, second = 1799569723;
+        static struct persistent_state s;
+        static struct message m;
+        struct witness_request request;
+        struct witness_reply reply;
+        uint8_t body[PACKET_BODY_MAX];
+        char error[STATE_ERROR_SIZE];
+
+        recording_save(recording_get(HISTORY, "cluster"), "cluster");
+        assert_int_equal(state_load(recording_directory(), &s, error), 0);
+        assert_true(!s.valid && s.history.reverted && s.history.lineage == second);
+        assert_true(s.history.count == 18 && s.history.arbiter_count == 10);
+        assert_true(s.history.peer[0].id == text_hash("alpha") && s.history.peer[0].count == 18);
+        assert_mark(s.history.peer[0].heard, first, 14);
+        assert_int_equal(state_save(recording_directory(), &s), 0);
+        assert_file_as_recorded(recording_get(HISTORY, "cluster"), "cluster");
+
+        struct recording r = recording_get(HISTORY, "heartbeat");
+        assert_int_equal(packet_decode(r.bytes, r.size, &m), PACKET_ACCEPTED);
+        assert_true(m.history.present && !m.history.reverted);
+        assert_mark(m.history.own, first, 18);
+        assert_mark(m.history.heard, first, 14);
+        /* The recorded body ends with a size test, which is not a part of the message. */
+        assert_int_equal(packet_encode(&m, body, sizeof(body)), r.size - 7);
+        assert_memory_equal(body, r.bytes, r.size - 7);
+
+        r = recording_get(HISTORY, "request");
+        assert_int_equal(witness_request_decode(r.bytes, r.size, &request), PACKET_ACCEPTED);
+        assert_true(request.has_mark);
+        assert_mark(request.mark, second, 12);
+        assert_bytes_as_recorded(r, body, (size_t)witness_request_encode(&request, body, sizeof(body)));
+
+        r = recording_get(HISTORY, "reply");
+        assert_int_equal(witness_reply_decode(r.bytes, r.size, &reply), PACKET_ACCEPTED);
+        assert_true(reply.has_mark);
+        assert_mark(reply.mark, second, 12);
+        assert_bytes_as_recorded(r, body, (size_t)witness_reply_encode(&reply, body, sizeof(body)));
+}
+
 static void test_register_in_etcd(void **state)
 {
         const struct etcd_request *request =
@@ -148,9 +197,8 @@ static void test_register_in_etcd(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_state_file),
-                cmocka_unit_test(test_shared_state),
-                cmocka_unit_test(test_witness_packets),
+                cmocka_unit_test(test_state_file),       cmocka_unit_test(test_shared_state),
+                cmocka_unit_test(test_witness_packets),  cmocka_unit_test(test_history),
                 cmocka_unit_test(test_register_in_etcd),
         };
 

@@ -180,6 +180,25 @@ static void test_state_and_marker(void **state)
         assert_int_equal(data_marker_validate(s, &saved), DATA_REPLICA_STALE);
 }
 
+static void test_lineage(void **state)
+{
+        static const char sample[] = "next/history.txt";
+        static struct data_settings s;
+        struct data_persistent_state saved;
+
+        decode(MESSAGES, "settings", DATA_MESSAGE_SETTINGS);
+        decode(sample, "desired", DATA_MESSAGE_DESIRED_STATE);
+        assert_true(m.desired.lineage == 1799569723 && m.desired.unconfirmed);
+        decode(sample, "observed", DATA_MESSAGE_OBSERVED_STATE);
+        assert_true(m.observed.lineage == 1799569723 && m.observed.data == DATA_REPLICA_STALE);
+
+        assert_int_equal(
+                data_state_identify(recording_save(recording_get(sample, "shop.main/memory"), "memory"), &s),
+                0);
+        assert_int_equal(data_state_load(&s, &saved), 0);
+        assert_true(saved.lineage == 1799569723 && saved.suspect && saved.unproven);
+}
+
 static void test_replay_target(void **state)
 {
         static struct data_context d;
@@ -248,6 +267,7 @@ int main(void)
                 cmocka_unit_test(test_replay_target),
                 cmocka_unit_test(test_disk_speed_and_comparison),
                 cmocka_unit_test(test_drbd_handler),
+                cmocka_unit_test(test_lineage),
         };
 
         return cmocka_run_group_tests(tests, NULL, NULL);

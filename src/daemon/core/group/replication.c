@@ -133,6 +133,7 @@ void core_replication_on_report(struct core *core, int group)
                             &(struct cluster_event){.type = CLUSTER_EV_REPLICA_STATE,
                                                     .group = (uint8_t)group,
                                                     .replica_state = states[v->status.data],
+                                                    .lineage = v->status.lineage,
                                                     .is_new_copy = v->is_new,
                                                     .write_ms = (uint16_t)v->status.write_ms,
                                                     .position = v->status.position,

@@ -75,6 +75,10 @@ static void raise_cannot_vote(const struct state_reason *reason, bool config_equ
                 problem_set_remedy(
                         p,
                         "haven repairs the state file as soon as the other nodes have a quorum. In a new cluster, run 'haven init' and restart havend");
+        else if (reason->code == CODE_STATE_OUTDATED)
+                problem_set_remedy(
+                        p, "bring the other nodes and the arbiter online, and switch off any clone of %s",
+                        to->node);
         else if (reason->code == CODE_MEMBERS_DIFFER && config_equal)
                 problem_set_remedy(
                         p,
@@ -118,8 +122,9 @@ static bool raise_problems_of_node(const struct core *core, int node, const stru
         }
         if (reason.code == CODE_STATE_UNWRITABLE)
                 problem_raise(&about, &problem_state_unwritable, "%s %s", about.node, reason.text);
-        if (reason.code == CODE_STATE_INVALID || reason.code == CODE_MEMBERS_DIFFER ||
-            reason.code == CODE_VOTER_REMOVED || reason.code == CODE_VOTE_PENDING)
+        if (reason.code == CODE_STATE_INVALID || reason.code == CODE_STATE_OUTDATED ||
+            reason.code == CODE_MEMBERS_DIFFER || reason.code == CODE_VOTER_REMOVED ||
+            reason.code == CODE_VOTE_PENDING)
                 raise_cannot_vote(&reason, !cluster_config_differs(core->cluster, (uint8_t)node), &about);
         return true;
 }

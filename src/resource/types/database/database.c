@@ -222,6 +222,8 @@ static struct data_desired_state build_desired_state(const struct database_resou
                                        .superseded = k->superseded,
                                        .slow = k->slow,
                                        .has_older_peer = k->has_older_peer,
+                                       .lineage = k->lineage,
+                                       .unconfirmed = k->unconfirmed,
                                        .begin = convert_bootstrap_mode(k->initial_data)};
 
         snprintf(w.document, sizeof(w.document), "%08x%02x%08x", k->version.term, k->version.author,
@@ -252,8 +254,8 @@ static bool is_same_desired_state(const struct data_desired_state *a, const stru
                a->asynchronous == b->asynchronous && a->delay == b->delay &&
                epoch_equal(a->choice, b->choice) && a->stale == b->stale && a->source == b->source &&
                a->superseded == b->superseded && a->moving == b->moving && a->stays == b->stays &&
-               a->slow == b->slow && a->has_older_peer == b->has_older_peer &&
-               strcmp(a->document, b->document) == 0;
+               a->slow == b->slow && a->has_older_peer == b->has_older_peer && a->lineage == b->lineage &&
+               a->unconfirmed == b->unconfirmed && strcmp(a->document, b->document) == 0;
 }
 
 static bool is_same_goal(const struct data_desired_state *a, const struct data_desired_state *b)

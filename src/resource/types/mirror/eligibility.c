@@ -6,9 +6,11 @@
 #include "resource/types/mirror/mirror_internal.h"
 
 #include "base/duration.h"
+#include "base/parse.h"
 #include "base/text.h"
 #include "resource/types/mirror/last_use.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 #define ACCEPT_LOSS_HINT "or run 'haven files --accept-loss %s' to continue with this node's files"
@@ -66,6 +68,36 @@ static void publish_report(const struct mirror_resource *m)
                 return;
         format_report_name(m, setup->self, name);
         mirror_report_format(&report, text);
+        mirror_update_note(setup, name, text);
+}
+
+/* A note has the node's lineage under which its copy last counted; without a note, that is 0 (rule 55). */
+static void format_lineage_name(const struct mirror_resource *m, char name[static MIRROR_NOTE_NAME_SIZE])
+{
+        text_format(name, MIRROR_NOTE_NAME_SIZE, "mirror-lineage %s %s %s", m->r.group, m->r.config.name,
+                    node_name(m, m->r.context->setup.self));
+}
+
+static bool has_lineage_changed(const struct mirror_resource *m)
+{
+        const struct engine_setup *setup = &m->r.context->setup;
+        char name[MIRROR_NOTE_NAME_SIZE];
+        uint32_t recorded = 0;
+
+        if (!setup->notes || !setup->get_lineage)
+                return false;
+        format_lineage_name(m, name);
+        const char *text = setup->notes->get(setup->user, name);
+        return (text && !number_parse_u32(text, &recorded)) || recorded != setup->get_lineage(setup->user);
+}
+
+static void record_lineage(const struct mirror_resource *m)
+{
+        const struct engine_setup *setup = &m->r.context->setup;
+        char name[MIRROR_NOTE_NAME_SIZE], text[16];
+
+        format_lineage_name(m, name);
+        text_format(text, sizeof(text), "%" PRIu32, setup->get_lineage(setup->user));
         mirror_update_note(setup, name, text);
 }
 
@@ -149,6 +181,7 @@ void mirror_decide(struct mirror_resource *m)
                                  .weak_arbiter = config_risks_split_brain(setup->config),
                                  .in_doubt = setup->are_files_in_doubt &&
                                              setup->are_files_in_doubt(setup->user, m->r.group),
+                                 .reverted = has_lineage_changed(m),
                                  .duty = current_duty(m),
                                  .last_use = find_last_use(m),
                                  .notes_pending = setup->notes && !setup->notes->is_synced(setup->user)};
@@ -164,6 +197,8 @@ void mirror_decide(struct mirror_resource *m)
         f.skips_database = f.database_node >= 0;
         collect_peers(m, &f);
         m->decision = mirror_placement_decide(&m->placement, &f);
+        if (f.reverted && m->decision.ends_revert)
+                record_lineage(m);
         m->lacks_final_changes = mirror_placement_lacks_final_changes(&f) && f.stopped_node != m->owner;
         if (m->decision.source == f.self && before.source != f.self) {
                 m->timeline_floor = m->decision.timeline_floor;

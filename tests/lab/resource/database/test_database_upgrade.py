@@ -5,6 +5,7 @@ import os
 import pytest
 
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
+from lab.snapshots import was_recognized
 from lab.upgrades import install, programs, release, restart
 
 # Where each build has its programs.
@@ -43,6 +44,7 @@ def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine, variab
             site.writer.main.wait_commit(timeout=60)
             site.wait_whole()
         assert (c.epochs(), site.server(primary)) == before, "the primary was neither moved nor restarted"
+        assert not any(map(was_recognized, c.nodes.values())), "the upgrade was taken for a revert"
         rows = site.check()
 
         with c.lab.replication_held(primary.machine):
