@@ -226,9 +226,9 @@ entries. Backup files, different contents, and paths whose *same-path-differs* i
 release.
 
 *haven copy* lists the differences in the given paths, or in all, asks, and makes the other nodes equal to this one. It also removes files
-that this node lacks, with the exception under *--yes*. The command shows changed lines only of
-files that every user can read on both nodes. If it has changed a unit file or a drop-in, it runs *systemctl daemon-reload* on the nodes
-involved. It reloads no service. The command needs root and the connection of *haven-apply*(8).
+that this node lacks, with the exception under *--yes*. The command shows changed lines only of files that every user can read on both
+nodes. If it has changed a unit file or a drop-in, it runs *systemctl daemon-reload* on the nodes involved. It reloads no service. The
+command needs root and the connection of *haven-apply*(8).
 
 Every node first writes the new files under temporary names, and saves those that it will replace or remove in a new directory below
 _/var/lib/haven/replaced_, which haven never deletes. Each file is then replaced atomically. If a step fails on any node, all nodes get

@@ -529,8 +529,9 @@ replicated path cannot take over.
 A file that is truncated and rewritten can be replicated while it is incomplete. Write a new file and rename it instead.
 
 A file's extended attributes and ACLs are replicated up to 32 KiB in all, the user attributes last. A file with more raises
-*mirror-attributes-too-large*. If a replica's file system does not support an attribute, the file is stored without it, and *haven health* reports
-*mirror-attributes-unsupported*. The next full scan adds the attribute once the file system supports it.
+*mirror-attributes-too-large*, and a switchover then needs *--force*. If a replica's file system does not support an attribute, the file is
+stored without it, and *haven health* reports *mirror-attributes-unsupported*. The next full scan adds the attribute once the file system
+supports it.
 
 File flags (*chattr*(1)) are not replicated. If the immutable or append-only flag keeps a replica from applying a change, haven removes the
 flag on that replica and logs a warning.

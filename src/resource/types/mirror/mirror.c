@@ -55,6 +55,7 @@ static void raise_helper_problems(const struct mirror_resource *m, const struct 
                 if (type->helper != PROBLEM_HELPER_MIRROR)
                         continue;
                 struct problem *p = problem_raise(to, type, "%s", s->problem[i].cause);
+                p->loses_data |= type == &problem_mirror_attributes_too_large;
                 if (type == &problem_mirror_files_quarantined)
                         problem_set_remedy(
                                 p,

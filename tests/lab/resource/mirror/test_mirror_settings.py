@@ -139,3 +139,16 @@ def test_only_nodes_and_listed_hosts_can_query_the_lag(lab, cluster):
     assert answer(client) == "\n"
     reload_with(s, WWW + " {", WWW + " { check-from = {192.0.2.1, 10.77.0.0/24}")
     wait_for(lambda: answer(client).startswith("haven mirror 1"), PATIENCE, "beta answers the client")
+
+
+def test_switchover_that_would_lose_attributes_is_refused(cluster):
+    s = Site(cluster, fs="xfs")
+    s.settle()
+    s.sh("alpha", "for name in a b; do setfattr -n user.$name -v $(printf %020000d 0) index.html; done")
+    wait_problem(s.c, "mirror-attributes-too-large", node="alpha")
+    assert "index.html" in s.mirror("alpha", "list").stdout
+    refusal = s.c.haven("move", "site", "beta", check=False)
+    assert refusal.returncode == 1 and "would lose data" in refusal.stderr
+    s.sh("alpha", "setfattr -x user.b index.html")
+    wait_cleared(s.c, "mirror-attributes-too-large")
+    s.c.move_when_fit("site", "beta")
