@@ -23,7 +23,7 @@ haven_sources = join_file_sources + files(
   'commands/checks.c', 'commands/data_operation.c', 'commands/database.c', 'commands/volume.c',
   'commands/disk.c', 'commands/drill.c', 'commands/events.c', 'commands/fence.c',
   'commands/files.c', 'commands/import.c', 'commands/lvs.c', 'commands/mirror.c', 'commands/move.c', 'commands/password.c',
-  'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/simple_requests.c', 'commands/status.c', 'commands/watch.c',
+  'commands/prove.c', 'commands/restart.c', 'commands/run.c', 'commands/run_descendants.c', 'commands/simple_requests.c', 'commands/status.c', 'commands/watch.c',
   'commands/wait.c', 'firewall_open.c', 'join/accounts.c', 'join/invite.c', 'join/join_cluster.c', 'join/needs.c',
   'join/packages.c', 'join/prepare.c', 'teardown/cluster.c', 'teardown/databases.c', 'teardown/former.c',
   'teardown/server.c', 'teardown/teardown.c',

@@ -3,7 +3,6 @@
  * the lock is lost. "The client" is the `haven` process that supervises the command. */
 #include "api/library/run_commands.h"
 #include "api/library/status_file.h"
-#include "base/array.h"
 #include "base/child/process.h"
 #include "base/cleanup.h"
 #include "base/file.h"
@@ -11,15 +10,14 @@
 #include "base/json.h"
 #include "base/parse.h"
 #include "base/path.h"
-#include "base/system/proc.h"
 #include "base/text.h"
 #include "haven.h"
 #include "state/paths.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/commands/run_descendants.h"
 #include "tools/cli/connection.h"
 #include "tools/cli/json_result.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
@@ -35,24 +33,6 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
-
-/* The user's command that `haven run` or `haven lock` supervises, including all processes that it starts. */
-struct run_child {
-        char **argv;
-        const struct passwd *user; /* the user to run as; NULL for the caller */
-        /* the signal mask for the command, from before the supervising `haven` process blocked any signals */
-        sigset_t mask;
-        pid_t pid; /* also the process group ID, unless `shares_terminal` is set */
-        /* true if the command shares the terminal of the supervising `haven` process, and therefore stays in
-         * that process's group */
-        bool shares_terminal;
-        bool killed;
-        char cgroup[1024]; /* path of the cgroup that this process has created for the command; "" if none */
-        /* children that the supervising `haven` process already had before it started the command; they are
-         * not part of the command */
-        pid_t preexisting_children[64];
-        size_t preexisting_count;
-};
 
 struct run_context {
         const char *name; /* the group name, or "@" followed by the lock name */
@@ -72,118 +52,6 @@ struct run_context {
         int conflict_status;
         bool takes_turns; /* `haven lock` without --wait */
 };
-
-/* --- Descendants --- */
-
-/* Finds, signals and reaps the processes that descend from the command of `haven run` or `haven lock`.
- *
- * The supervising `haven` process (the client) is a subreaper (PR_SET_CHILD_SUBREAPER). Orphaned descendants
- * therefore become its children instead of those of init, and it receives SIGCHLD when the last one exits. */
-
-struct pid_list {
-        pid_t *pid;
-        size_t count, capacity;
-};
-
-static void append_pid(struct pid_list *list, pid_t pid)
-{
-        if (ARRAY_RESERVE(list->pid, list->capacity, list->count + 1))
-                list->pid[list->count++] = pid;
-}
-
-static bool is_preexisting_child(const struct run_child *c, pid_t pid)
-{
-        for (size_t i = 0; i < c->preexisting_count; i++)
-                if (c->preexisting_children[i] == pid)
-                        return true;
-        return false;
-}
-
-/* Appends the children of all threads of `parent` to `list`. Skips the children that this `haven` process
- * already had before it started the command. */
-static void list_children(const struct run_child *c, pid_t parent, struct pid_list *list)
-{
-        auto_closedir DIR *threads = opendir(PATH_FORMAT("/proc/%d/task", parent));
-
-        for (pid_t thread, pid; (thread = proc_next_pid(threads));) {
-                auto_fclose FILE *children =
-                        file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", parent, thread));
-                while (children && fscanf(children, "%d", &pid) == 1)
-                        if (!is_preexisting_child(c, pid))
-                                append_pid(list, pid);
-        }
-}
-
-/* Kills and reaps all orphaned descendants of the command. Call after the command has been reaped. */
-static void run_kill_orphans(const struct run_child *c)
-{
-        /* Repeat, because the children of each killed process become children of this one. */
-        for (bool killed = true; killed;) {
-                struct pid_list orphans = {0};
-                killed = false;
-                list_children(c, getpid(), &orphans);
-                for (size_t i = 0; i < orphans.count; i++)
-                        if (kill(orphans.pid[i], SIGKILL) == 0) {
-                                waitpid(orphans.pid[i], NULL, 0);
-                                killed = true;
-                        }
-                free(orphans.pid);
-        }
-}
-
-/* Makes this process a subreaper, so that it becomes the parent of any process of the command whose own
- * parent exits (an orphan). Call before the fork.
- *
- * Also records the children that this process already has,
- * because those do not belong to the command. A shell may have started them before it executed this program,
- * as in `haven lock ... > >(logger)`. */
-static void run_become_subreaper(struct run_child *c)
-{
-        struct pid_list children = {0};
-
-        prctl(PR_SET_CHILD_SUBREAPER, 1);
-        list_children(c, getpid(), &children);
-        for (size_t i = 0; i < children.count && c->preexisting_count < ARRAY_SIZE(c->preexisting_children);
-             i++)
-                c->preexisting_children[c->preexisting_count++] = children.pid[i];
-        free(children.pid);
-}
-
-/* Signals the descendants of the command that a signal to its process group does not reach. */
-static void run_signal_descendants(const struct run_child *c, int number)
-{
-        struct pid_list all = {0};
-
-        list_children(c, getpid(), &all);
-        for (size_t i = 0; i < all.count; i++)
-                list_children(c, all.pid[i], &all);
-        for (size_t i = 0; i < all.count; i++)
-                if (all.pid[i] != c->pid && (c->shares_terminal || getpgid(all.pid[i]) != c->pid))
-                        kill(all.pid[i], number);
-        free(all.pid);
-}
-
-/* Reaps those of the command's orphaned descendants that have exited. Returns true if any is still
- * running. */
-static bool run_reap_orphans(const struct run_child *c)
-{
-        bool running, reaped;
-
-        do { /* Repeat, because the children of an exited process become children of this one. */
-                struct pid_list orphans = {0};
-                running = reaped = false;
-                list_children(c, getpid(), &orphans);
-                for (size_t i = 0; i < orphans.count; i++) {
-                        if (orphans.pid[i] == c->pid)
-                                continue;
-                        pid_t result = waitpid(orphans.pid[i], NULL, WNOHANG);
-                        reaped |= result > 0;
-                        running |= result == 0;
-                }
-                free(orphans.pid);
-        } while (reaped && !running);
-        return running;
-}
 
 /* --- The cgroup --- */
 
