@@ -185,7 +185,7 @@ def test_a_damaged_block_is_found_and_rebuilt(c):
     found = c[c.standby].haven("volume", "verify", "files", check=False, timeout=300)
     assert found.returncode == 1 and "4 KiB differ" in found.stderr
     remedy = re.search("'haven (volume rebuild .*)'", wait_problem(c, "data-copies-differ", c.standby)["remedy"]).group(1)
-    c.wait(lambda: "differ" in c[c.active].haven("explain", "files").stdout, "placement knows of the difference")
+    c.wait(lambda: "less suitable" in c[c.active].haven("explain", "files").stdout, "placement knows of the difference")
     assert c[c.active].haven("move", "files", c.standby, check=False).returncode == 1
     assert "is the primary" in c[c.active].haven("volume", "rebuild", "files", c.active, check=False).stderr
     c[c.active].haven(*remedy.split(), timeout=300)

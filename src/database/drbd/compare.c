@@ -22,9 +22,10 @@
 #define FAILURES_MAX      5 /* A slice can also fail because of a resize or a disconnection. */
 #define RETRY_INTERVAL_MS (UINT64_C(3600) * 1000)
 /* Each slice costs several lines of the kernel's log. */
-#define SLICE_COUNT    256
-#define SLICE_SIZE_MIN (16 * MIB)
-#define SLICE_SIZE_MAX (256 * MIB)
+#define SLICE_COUNT       256
+#define SLICE_SIZE_MIN    (16 * MIB)
+#define SLICE_SIZE_MAX    (256 * MIB)
+#define SLICE_TIME_MIN_MS 200 /* A short slice can end before the command that has started it. */
 /* While the device is written, a pause lasts this many times as long as the slice before it. Even a service that stood still
  * during each slice would keep more than nine tenths of its speed. */
 #define BUSY_PAUSE_FACTOR 14
@@ -99,7 +100,6 @@ static enum data_step_result start_slice(struct data_context *d, struct drbd_eng
         text_format(start, sizeof(start), "--start=%" PRIu64, c->position / SECTOR_SIZE);
         text_format(stop, sizeof(stop), "--stop=%" PRIu64,
                     (c->position + current_slice_size(c)) / SECTOR_SIZE);
-        c->slice_began = data_now_ms();
         c->written_bytes = drbd->state.written_bytes;
         return data_job_start_step(d, "verify", argv, NULL);
 }
@@ -109,8 +109,8 @@ static bool is_pausing(const struct drbd_engine *drbd)
         const struct drbd_comparison *c = &drbd->comparison;
         uint64_t factor = drbd->state.written_bytes == c->written_bytes ? 1 : BUSY_PAUSE_FACTOR;
 
-        return c->slice_ended >= c->slice_began &&
-               data_now_ms() < c->slice_ended + factor * (c->slice_ended - c->slice_began);
+        return data_now_ms() <
+               c->slice_ended + factor * MAX(c->slice_ended - c->slice_began, SLICE_TIME_MIN_MS);
 }
 
 void drbd_compare_inspect(struct data_context *d, struct drbd_engine *drbd)
@@ -126,6 +126,16 @@ void drbd_compare_inspect(struct data_context *d, struct drbd_engine *drbd)
         data_set_warning(d, DATA_WARN_COPIES_DIFFER, text);
 }
 
+void drbd_compare_show_progress(struct data_context *d, const struct drbd_engine *drbd)
+{
+        const struct drbd_comparison *c = &drbd->comparison;
+
+        if (c->remaining > 0)
+                data_set_status(d,
+                                "primary; synchronous replica: %s; comparing the copies, %" PRIu64 "%% done",
+                                drbd_peer_name(d), (c->size - MIN(c->remaining, c->size)) * 100 / c->size);
+}
+
 /* A disk that the administrator has provided is compared only on request. Swap space and discarded blocks can differ there. */
 enum data_step_result drbd_compare_step(struct data_context *d, struct drbd_engine *drbd)
 {
@@ -135,10 +145,6 @@ enum data_step_result drbd_compare_step(struct data_context *d, struct drbd_engi
                 return DATA_STEP_DONE;
         if (c->is_slice_running && !drbd->state.verifying)
                 finish_slice(d, drbd);
-        if (c->remaining > 0)
-                data_set_status(d,
-                                "primary; synchronous replica: %s; comparing the copies, %" PRIu64 "%% done",
-                                drbd_peer_name(d), (c->size - MIN(c->remaining, c->size)) * 100 / c->size);
         if (drbd->state.verifying)
                 return DATA_STEP_PENDING;
         if (!c->is_requested && (!drbd->setup.is_volume || d->desired.alone || data_now_ms() < c->due))
@@ -156,7 +162,7 @@ void drbd_compare_handle_job_result(struct data_context *d, struct drbd_engine *
         struct drbd_comparison *c = &drbd->comparison;
 
         c->is_slice_running = !error && c->remaining > 0;
-        c->slice_ended = data_now_ms();
+        c->slice_began = c->slice_ended = data_now_ms();
         c->failure_count = error ? c->failure_count + 1 : 0;
         if (c->failure_count < FAILURES_MAX)
                 return;

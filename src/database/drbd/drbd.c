@@ -495,6 +495,7 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
                 data_set_status(d, "replicating from %s", peer);
         else
                 data_set_status(d, "replica; resynchronizing from %s, %llu MB remaining", peer, missing);
+        drbd_compare_show_progress(d, drbd);
         enum data_step_result step = enforce_safe_options(d, drbd);
         return step == DATA_STEP_DONE ? drbd_compare_step(d, drbd) : step;
 }

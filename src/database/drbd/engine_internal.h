@@ -83,6 +83,7 @@ void drbd_inspect_device(struct data_context *d);
 
 /* Forgets the pass if the replica is not synchronous, and reports the differences that DRBD has found. */
 void drbd_compare_inspect(struct data_context *d, struct drbd_engine *drbd);
+void drbd_compare_show_progress(struct data_context *d, const struct drbd_engine *drbd);
 /* Takes one step of a pass, if one is due. */
 enum data_step_result drbd_compare_step(struct data_context *d, struct drbd_engine *drbd);
 /* Processes the result of the job "verify". `error` is NULL if the job has succeeded. */
