@@ -22,7 +22,8 @@ def server(lab):
     made.add_unit("docker.socket", "[Socket]\nListenStream=/run/docker.sock\n")
     made.add_unit("docker.service", "[Unit]\nRequires=docker.socket\nAfter=docker.socket\n[Service]\nExecStart=/usr/local/bin/dockerd\n")
     made.wait_up()
-    made.sh("chmod -R a+x /usr/local; mkdir /var/shop; touch /var/shop/compose.yaml; systemctl daemon-reload; systemctl start docker.socket")
+    made.sh("chmod -R a+x /usr/local; mkdir /var/shop; touch /var/shop/compose.yaml")
+    made.sh("systemctl daemon-reload; systemctl start docker.socket")
     return made
 
 
@@ -39,7 +40,8 @@ def test_stopped_engine_stays_stopped(server):
     assert report()["unusable"] == ""
     first = server.sh("systemctl show -P InvocationID docker").stdout
     server.sh("systemctl stop docker")
-    wait_for(lambda: "Connection refused" in report()["unusable"] or server.sh("systemctl show -P MainPID docker").stdout != "0\n", 30, report)
+    wait_for(lambda: "Connection refused" in report()["unusable"] or server.sh("systemctl show -P MainPID docker").stdout != "0\n",
+             30, report)
     assert server.sh("systemctl show -P ActiveState docker").stdout == "inactive\n"
     assert server.sh("systemctl show -P InvocationID docker").stdout in (first, "\n")
     server.sh("systemctl start docker")

@@ -3,6 +3,7 @@ import pytest
 
 from lab import wait_for
 from lab.events import matching_events, wait_event
+from lab.server import SLEEP
 from lab.units import active
 
 SLOW_TO_STOP = "[Unit]\nStartLimitIntervalSec=0\n[Service]\nExecStart=/usr/bin/sleep infinity\nExecStop=/usr/bin/sleep 1\n"
@@ -49,8 +50,8 @@ def test_socket_returns_when_only_its_service_restarts(servers):
 
 
 def test_drill_names_the_stop_that_failed(servers):
-    c = servers(units={"app": "[Unit]\nRefuseManualStop=yes\n[Service]\nExecStart=/usr/bin/sleep infinity\n"},
-                groups=["group web { nodes = {alpha, beta}  address 10.77.0.111/24 { }  service app { } }"])
+    c = servers(units={"app": SLEEP}, groups=["group web { nodes = {alpha, beta}  address 10.77.0.111/24 { }  service app { } }"])
+    c.server["alpha"].add_unit("app.service", "[Unit]\nRefuseManualStop=yes\n" + SLEEP)
     c.start()
     c.wait_status(lambda s: s["groups"][0]["age_us"] > 10e6, "the group has settled")
     drill = c.machine("alpha").start("drill", "/usr/bin/env", "PATH=/usr/local/sbin:/usr/sbin", "haven", "drill", "web")
