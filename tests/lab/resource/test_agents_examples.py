@@ -101,6 +101,8 @@ def test_a_disk_over_iscsi_keeps_what_it_has_acknowledged(lab, servers, switch, 
         wait_for(lambda: len(written()) > before + 20, 60, lambda: "blocks are written on %s: %s" % (where, written()[-3:]))
 
     goes_on("alpha")
+    # The lab's power cut closes the disk, which flushes its cache. Therefore ask tgt how it writes.
+    assert "Backing store flags: sync" in c["alpha"].sh("tgtadm --lld iscsi --op show --mode target").stdout
     c.haven("move", "san", "beta")
     c.wait_group("san", "beta", timeout=60)
     goes_on("beta")
