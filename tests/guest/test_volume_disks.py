@@ -11,11 +11,13 @@ from guest.drbd_storm import STATE, why_not
 from guest.rows import Rows, database
 from guest.volume_pair import DATA, VolumePair, group_text
 from lab import Lab, now
+from lab.haven import havend_program
 from lab.tools import ROOT
 
 pytestmark = pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
 REDIS = DATA + "/redis"
 UPLOAD = REDIS + "/upload"
+EARLIER = os.path.join(os.environ.get("HAVEN_EARLIER_BUILD", ""), "bin/havend")
 # Fails for one command, and quotes the secret as drbdadm does.
 BREAK_DRBDADM = """cp /usr/sbin/drbdadm /run/drbdadm; rm /usr/sbin/drbdadm; cat >/usr/sbin/drbdadm <<'END'
 #!/bin/sh
@@ -35,8 +37,11 @@ def files_group(lab, size="size = 48M"):
 
 @pytest.fixture
 def c(request):
+    """The parameter is the havend with which the nodes begin."""
     with Lab(keep=request.config.getoption("--keep"), memory=True) as lab:
         pair = VolumePair(lab, [files_group(lab)], lambda guest: guest.run("mkdir -p " + REDIS), mapped=True, memory=256)
+        for node in pair.nodes.values():
+            node.program = getattr(request, "param", node.program)
         pair.start(timeout=180)
         pair.active, pair.standby = pair.wait_synchronous()
         pair.wait_command(pair.active, "mountpoint " + REDIS)
@@ -105,6 +110,27 @@ def test_a_reverted_primary_that_boots_first_overwrites_nothing(c):
     c.wait_command(c.active, "grep ro:Secondary /proc/drbd || grep ro:Primary /proc/drbd")
     c.power_on(c.standby)
     check_data(c, c.standby, checksum)
+    check_failover(c, checksum)
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of the previous release")
+@pytest.mark.parametrize("c", [EARLIER], ids=["earlier"], indirect=True)
+def test_an_upgrade_copies_nothing_and_a_snapshot_from_before_it_gets_a_complete_copy(c):
+    disk_faults.take_snapshot(c.machine(c.active))
+    checksum = upload(c)
+    for name in (c.standby, c.active):
+        c[name].stop()
+        c[name].program = havend_program()
+        c[name].start()
+        c.wait_command(name, "grep UpToDate/UpToDate /proc/drbd")
+        c.wait_synchronous()
+    assert not any("complete copy" in node.log() for node in c.nodes.values())
+    c.haven("volume", "verify", "files", timeout=600)
+    c.power_cut(c.active)
+    c.rows.wait_more(c.story, timeout=120)
+    disk_faults.revert(c.machine(c.active))
+    c[c.active].program = EARLIER
+    c.power_on(c.active)
     check_failover(c, checksum)
 
 

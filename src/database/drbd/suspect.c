@@ -30,6 +30,12 @@ void drbd_suspect_inspect(struct data_context *d, struct drbd_engine *drbd)
         bool is_chosen = d->desired.goal == DATA_GOAL_PRIMARY && d->desired.begin != DATA_START_VERIFIED;
 
         read_damage_report(d, drbd);
+        /* A snapshot from before an upgrade has no history to compare, and looks like a downgrade. */
+        if (drbd->state.primary && drbd->state.connection != DRBD_CONNECTED && drbd->setup.compares &&
+            d->desired.has_older_peer && !p->resync_peer) {
+                p->resync_peer = true;
+                (void)data_save_persistent_state(d);
+        }
         if (p->resync_peer && d->desired.superseded)
                 (void)mark_as_suspect(d);
         if (!p->suspect || !drbd->probed || !drbd->has_metadata)

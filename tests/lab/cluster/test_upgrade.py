@@ -58,17 +58,17 @@ def test_every_node_in_turn_to_the_next_release_and_nothing_moves(installed, pro
     watched = Watched(c, prober)
     leader = c["alpha"].status()["leader"]
     for node in sorted(c.nodes.values(), key=lambda n: n.name == leader):  # the leader last
-        assert not told(c, "feature level 9, which is now in effect")
+        assert not told(c, "feature level 10, which is now in effect")
         install(node, "havend", release("havend"))
         install(node, "haven-core", next_core())
         restart(c, node)
-    wait_for(lambda: told(c, "all nodes support feature level 9, which is now in effect"), 10, "the new level in force")
+    wait_for(lambda: told(c, "all nodes support feature level 10, which is now in effect"), 10, "the new level in force")
     watched.nothing_happened()
 
     # there is no way back now, and that is found before anything is changed
     install(c["beta"], "haven-core", release("haven-core"))
     refused = c["beta"].haven("restart", check=False)
-    assert refused.returncode == 1 and "feature level 9" in refused.stderr
+    assert refused.returncode == 1 and "feature level 10" in refused.stderr
     watched.nothing_happened()
 
 
@@ -80,7 +80,7 @@ def test_a_pair_there_and_back_while_not_all_have_it(installed, prober):
         restart(c, c["alpha"])
         restart(c, c["beta"])
     watched.nothing_happened()
-    assert not told(c, "feature level 9, which is now in effect")
+    assert not told(c, "feature level 10, which is now in effect")
 
 
 def test_what_cannot_take_over_is_found_before(installed, prober):
