@@ -597,7 +597,8 @@ static enum data_step_result prepare_device(struct data_context *d, enum data_go
         drbd->setup.config_changed = false;
         /* `adjust` also connects. */
         if (drbd->needs_adjust && drbd->state.exists && !desired.stay_disconnected &&
-            !((desired.in_sync_set || desired.holds_connection) && drbd->state.connection == DRBD_STANDALONE))
+            !(desired.in_sync_set && drbd->state.connection == DRBD_STANDALONE) &&
+            !(desired.holds_connection && drbd->state.connection != DRBD_CONNECTED))
                 return start_drbdadm(d, "adjust", NULL);
         if ((!drbd->state.exists || drbd->never_synced) && !drbd->probed && data_now_ms() < drbd->probe_next)
                 return DATA_STEP_FAILED; /* The status text already has the reason. */
