@@ -50,7 +50,9 @@ void world_revert_machine(struct world *w, uint8_t node, bool deletes_state)
         const struct machine *old = &m->snapshot->machine;
 
         world_power_off(w, node);
-        m->disk = deletes_state ? (struct cluster_state){.voted_for = NODE_NONE} : old->disk;
+        m->disk = old->disk;
+        if (deletes_state)
+                m->disk = (struct cluster_state){.voted_for = NODE_NONE};
         m->state_valid = !deletes_state && old->state_valid;
         /* A lost boot count is replaced by a higher one from the clock. */
         m->boot = deletes_state ? m->boot : old->boot;

@@ -171,7 +171,7 @@ static size_t find_problem(const char *code)
 
 void mirror_problem_set(const char *code, const char *format, ...)
 {
-        struct mirror_problem p;
+        struct mirror_problem p = {0};
         va_list args;
 
         va_start(args, format);

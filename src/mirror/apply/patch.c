@@ -365,7 +365,7 @@ int patch_recover(const struct mirror_tree *tree)
 {
         auto_close int patch =
                 openat(tree->work_fd[WORK_DIR_STAGING], ACTIVE_PATCH_NAME, O_RDONLY | O_CLOEXEC);
-        struct patch_header h;
+        struct patch_header h = {0};
         struct stat st;
         int error =
                 patch == -1 || flock(patch, LOCK_EX) == -1 ? -errno : io_pread_all(patch, &h, sizeof(h), 0);

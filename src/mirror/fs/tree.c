@@ -543,20 +543,19 @@ int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size)
         *ret_size = 0;
         if (n <= 0)
                 return (int)n;
-        auto_free char **name = calloc((size_t)n / 2 + 1, sizeof(*name));
+        char **name = calloc((size_t)n / 2 + 1, sizeof(*name));
         if (!name)
                 return -ENOMEM;
         for (char *at = names; at < names + n; at += strlen(at) + 1)
                 if (attributes_is_replicated(at))
                         name[count++] = at;
-        if (count == 0)
-                return 0;
         /* In this order, the capabilities and ACLs get their space before the user attributes. */
         qsort(name, count, sizeof(*name), compare_by_name);
-        uint8_t *extra = malloc(ITEM_EXTRA_MAX);
+        uint8_t *extra = count > 0 ? malloc(ITEM_EXTRA_MAX) : NULL;
+        n = extra ? encode_xattrs(fd, name, count, extra) : 0;
+        free(name);
         if (!extra)
-                return -ENOMEM;
-        n = encode_xattrs(fd, name, count, extra);
+                return count > 0 ? -ENOMEM : 0;
         if (n < 0) {
                 free(extra);
                 return (int)n;
