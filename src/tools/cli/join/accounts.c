@@ -140,9 +140,10 @@ static bool change_owners_below(char *top, enum kind kind, json_int_t from, json
                         fts_set(tree, e, FTS_SKIP);
                 else if (e->fts_info != FTS_NS && e->fts_info != FTS_DP &&
                          (kind == USER ? e->fts_statp->st_uid : e->fts_statp->st_gid) == from &&
-                         !change_owner(e, kind, to) && errno != ENOENT)
-                        good = cli_fail("cannot change the owner of %s: %s", e->fts_path, strerror(errno)) ==
-                               CLI_OK;
+                         !change_owner(e, kind, to) && errno != ENOENT) {
+                        cli_fail("cannot change the owner of %s: %s", e->fts_path, strerror(errno));
+                        good = false;
+                }
         }
         if (tree)
                 fts_close(tree);
@@ -154,16 +155,18 @@ static bool change_owners_below(char *top, enum kind kind, json_int_t from, json
 static bool change_owners(enum kind kind, json_int_t from, json_int_t to)
 {
         FILE *mounts = setmntent("/proc/self/mounts", "re");
-        bool good = mounts ? change_owners_below("/", kind, from, to)
-                           : cli_fail("cannot read /proc/self/mounts: %s", strerror(errno)) == CLI_OK;
 
+        if (!mounts) {
+                cli_fail("cannot read /proc/self/mounts: %s", strerror(errno));
+                return false;
+        }
+        bool good = change_owners_below("/", kind, from, to);
         for (const struct mntent *m; good && (m = getmntent(mounts));)
                 if (strcmp(m->mnt_dir, "/") != 0 && !hasmntopt(m, MNTOPT_RO) &&
                     TEXT_IS_ONE_OF(m->mnt_type, "bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "tmpfs",
                                    "xfs", "zfs"))
                         good = change_owners_below(m->mnt_dir, kind, from, to);
-        if (mounts)
-                endmntent(mounts);
+        endmntent(mounts);
         return good;
 }
 

@@ -37,12 +37,17 @@ static bool obtain_address(const struct proposal *p, enum cli_option option, con
         const char *answer = proposal_ask(p, option, question), *name = arguments_option_name(option);
         char host[256];
 
-        if (!answer)
-                return p->args->given[OPTION_PROPOSAL] || !cli_fail("--%s is missing: %s", name, question);
+        if (!answer) {
+                if (p->args->given[OPTION_PROPOSAL])
+                        return true;
+                cli_fail("--%s is missing: %s", name, question);
+                return false;
+        }
         text_format(host, sizeof(host), "%.*s", (int)strcspn(answer, "/"), answer);
-        return resolve(host, text) ||
-               !cli_fail("--%s: '%s' is neither an address nor a known host name; nothing was changed", name,
-                         answer);
+        if (resolve(host, text))
+                return true;
+        cli_fail("--%s: '%s' is neither an address nor a known host name; nothing was changed", name, answer);
+        return false;
 }
 
 /* Returns this machine's addresses in the network of the second server. While that is unknown, the gateway stands for it. */
@@ -125,14 +130,17 @@ static bool choose_local_addresses(struct proposal *p, const json_t *local)
         const json_t *virtual = find_entry(local, n->virtual, true), *own = find_entry(local, n->own, true);
         json_copy_string(virtual ? virtual : json_array_get(local, 0), "local", n->present,
                          sizeof(n->present));
-        if (!is_in_network(n, n->virtual) || !is_in_network(n, n->own))
-                return !cli_fail(
-                        "%s is not in the network of %s/%d; choose an unused address in that network",
-                        is_in_network(n, n->own) ? n->virtual : n->own, n->present, n->prefix);
-        if (json_get_bool(virtual, "dynamic"))
-                return !cli_fail(
+        if (!is_in_network(n, n->virtual) || !is_in_network(n, n->own)) {
+                cli_fail("%s is not in the network of %s/%d; choose an unused address in that network",
+                         is_in_network(n, n->own) ? n->virtual : n->own, n->present, n->prefix);
+                return false;
+        }
+        if (json_get_bool(virtual, "dynamic")) {
+                cli_fail(
                         "%s is assigned automatically, so it cannot move; give an unused address with --address",
                         n->virtual);
+                return false;
+        }
         if (json_get_bool(own, "dynamic"))
                 proposal_note(
                         p->doubts,
@@ -174,10 +182,12 @@ bool proposal_find_addresses(struct proposal *p)
             !obtain_address(p, OPTION_NODE_ADDRESS, PATH_FORMAT("The address of %s", p->peer), n->peer))
                 return false;
         json_auto_t *local = find_shared_network(p);
-        if (!n->device[0])
-                return !cli_fail(
+        if (!n->device[0]) {
+                cli_fail(
                         "%s is in no network of this server, so an address cannot move between them; check --node-address, or see cloud.md and bgp.md",
                         n->peer[0] ? n->peer : p->peer);
+                return false;
+        }
         if (!choose_local_addresses(p, local))
                 return false;
         note_other_addresses(p);

@@ -204,8 +204,10 @@ static bool add_given_check(struct proposal *p, const char *url)
         config_print_quoted(url, to);
         fclose(to);
         if (try_check("http", PATH_FORMAT("url = %s address = %s", word, p->network.present), why).reason !=
-            REASON_OK)
-                return !cli_fail("--check: the page must work at %s now: %s", p->network.present, why);
+            REASON_OK) {
+                cli_fail("--check: the page must work at %s now: %s", p->network.present, why);
+                return false;
+        }
         proposal_add(p->checks, PATH_FORMAT("check http { url = %s  address = %s }", word, get_virtual_ip(p)),
                      "passes now");
         return true;

@@ -54,11 +54,13 @@ static bool find_nodes(const struct arguments *a, const struct config *c, struct
                 return false;
         *ret = (struct handover){a, c, config_find_node(c, self),
                                  config_find_node_by_hostname(c, a->positional[0])};
-        return (c->node_count == 2 && c->group_count > 0 && ret->peer >= 0 && ret->peer != ret->self &&
-                c->node[ret->self].address_count > 0) ||
-               !cli_fail(
-                       "%s does not describe a pair of %s and %s with a group; name its other node, or start again after 'haven teardown'",
-                       c->path, self, a->positional[0]);
+        if (c->node_count == 2 && c->group_count > 0 && ret->peer >= 0 && ret->peer != ret->self &&
+            c->node[ret->self].address_count > 0)
+                return true;
+        cli_fail(
+                "%s does not describe a pair of %s and %s with a group; name its other node, or start again after 'haven teardown'",
+                c->path, self, a->positional[0]);
+        return false;
 }
 
 /* --- The plan --- */
@@ -118,9 +120,11 @@ static bool agree_on_plan(const struct arguments *a)
                 return false;
         cli_check_databases(c, h.self);
         print_consequences(&h);
-        if (!a->given[OPTION_YES] && !tool_confirm("Set up this pair?"))
-                return !cli_fail("nothing was changed%s",
-                                 isatty(STDIN_FILENO) ? "" : "; add --yes to continue without a question");
+        if (!a->given[OPTION_YES] && !tool_confirm("Set up this pair?")) {
+                cli_fail("nothing was changed%s",
+                         isatty(STDIN_FILENO) ? "" : "; add --yes to continue without a question");
+                return false;
+        }
         return handover_save_plan(text);
 }
 

@@ -38,7 +38,10 @@ static bool write_file(const char *path, const char *text)
         directory_create_parents(path);
         int error = file_replace(path, text, strlen(text), 0600);
 
-        return error == 0 || !cli_fail("cannot write %s: %s", path, strerror(-error));
+        if (error == 0)
+                return true;
+        cli_fail("cannot write %s: %s", path, strerror(-error));
+        return false;
 }
 
 bool handover_may_change_plan(void)
@@ -122,8 +125,10 @@ static bool start_havend(const struct handover *h)
         char text[STATE_ERROR_SIZE];
         int error = state_init(CLI_STATE_DIR, h->plan->node[h->self].name, false, text);
 
-        if (error && error != -EEXIST)
-                return !cli_fail("%s", text);
+        if (error && error != -EEXIST) {
+                cli_fail("%s", text);
+                return false;
+        }
         return TOOL_RUN("systemctl", "enable", "--now", "havend") && TOOL_RUN("sync");
 }
 

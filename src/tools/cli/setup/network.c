@@ -75,9 +75,10 @@ static bool is_unused(const struct ip *ip)
         poll(NULL, 0, NEIGHBOR_WAIT_MS);
         json_auto_t *neighbors = network_query(TOOL_ARGV("ip", "-json", "neighbour", "show", "to", text));
         const char *mac = json_get_string(json_array_get(neighbors, 0), "lladdr");
-        return !mac[0] ||
-               !cli_fail("the host with the MAC address %s already uses %s; choose another address", mac,
-                         text);
+        if (!mac[0])
+                return true;
+        cli_fail("the host with the MAC address %s already uses %s; choose another address", mac, text);
+        return false;
 }
 
 /* Returns the first virtual IP that the network itself delivers, or NULL. */
@@ -130,8 +131,11 @@ static bool write_drop_in(const struct ip *virtual, const char *address, const c
                 file, ip_format(virtual, ip), file, address, device);
         directory_create_parents(DROP_IN);
         int error = file_replace(DROP_IN, text, strlen(text), 0644);
-        return error ? !cli_fail("cannot write " DROP_IN ": %s", strerror(-error))
-                     : TOOL_RUN("systemctl", "daemon-reload");
+        if (error) {
+                cli_fail("cannot write " DROP_IN ": %s", strerror(-error));
+                return false;
+        }
+        return TOOL_RUN("systemctl", "daemon-reload");
 }
 
 bool network_add_own_address(const struct config *c, int self)
@@ -142,10 +146,13 @@ bool network_add_own_address(const struct config *c, int self)
         json_auto_t *local = network_list_addresses(ip_format(own, ip)), *files = find_files(own);
         const char *device = json_get_string(json_array_get(local, 0), "device");
 
-        if (!device[0])
-                return cli_is_local_address(own) ||
-                       !cli_fail("%s is in no network of this server; correct the address of node %s", ip,
-                                 c->node[self].name);
+        if (!device[0]) {
+                if (cli_is_local_address(own))
+                        return true;
+                cli_fail("%s is in no network of this server; correct the address of node %s", ip,
+                         c->node[self].name);
+                return false;
+        }
         text_format(address, sizeof(address), "%s/%d", ip,
                     (int)json_get_integer(json_array_get(local, 0), "prefixlen"));
         if (virtual && json_object_size(files) == 0 && !write_drop_in(&virtual->ip, address, device))

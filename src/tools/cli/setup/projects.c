@@ -54,10 +54,12 @@ static bool add_project(struct proposal *p, const json_t *entry)
         for (size_t i = 0; i < FILES_MAX; i++)
                 files[i] = (char *)json_string_value(json_array_get(listed, i));
         json_auto_t *project = compose_read_project(name, files, why);
-        if (!project)
-                return !cli_fail(
+        if (!project) {
+                cli_fail(
                         "cannot read the compose project %s: %s; correct that, or name the other units and projects",
                         name, why);
+                return false;
+        }
         json_auto_t *paths = compose_list_paths(project);
         SET_FOREACH (json_object_get(paths, "data"), path)
                 proposal_add(p->state, path, "the project %s keeps data there", name);

@@ -66,16 +66,22 @@ static bool choose_names(struct proposal *p)
         if (!cli_get_local_node_name(p->args, NULL, p->self))
                 return false;
         if (!text_is_valid_name(p->peer) || strlen(p->peer) >= NAME_SIZE ||
-            ip_parse(p->peer, &(struct ip){0}) == 0)
-                return !cli_fail(
+            ip_parse(p->peer, &(struct ip){0}) == 0) {
+                cli_fail(
                         "'%s' is not a node name; give the host name of the second server, and its address with --node-address",
                         p->peer);
-        if (config_hostname_matches(p->self, p->peer))
-                return !cli_fail("%s is this server; give the host name of the second server", p->peer);
+                return false;
+        }
+        if (config_hostname_matches(p->self, p->peer)) {
+                cli_fail("%s is this server; give the host name of the second server", p->peer);
+                return false;
+        }
         if (p->args->given[OPTION_NAME]) {
                 const char *name = p->args->value[OPTION_NAME];
-                return (text_is_valid_name(name) && text_copy(p->name, NAME_LENGTH_MAX + 1, name)) ||
-                       !cli_fail("--name: use up to %d letters, digits, '.', '_' or '-'", NAME_LENGTH_MAX);
+                if (text_is_valid_name(name) && text_copy(p->name, NAME_LENGTH_MAX + 1, name))
+                        return true;
+                cli_fail("--name: use up to %d letters, digits, '.', '_' or '-'", NAME_LENGTH_MAX);
+                return false;
         }
         size_t n = strcspn(p->self, ".");
         n = n < NAME_LENGTH_MAX ? n : NAME_LENGTH_MAX;
@@ -100,9 +106,10 @@ static bool find_alert(struct proposal *p)
         p->recipient = config_xstrdup(recipient);
         const char *server =
                 proposal_ask(p, OPTION_MAIL_SERVER, "Mail server that accepts mail from both nodes");
-        if (!server && !p->args->given[OPTION_PROPOSAL])
-                return !cli_fail(
-                        "alerts need a mail server that both nodes can use; name it with --mail-server");
+        if (!server && !p->args->given[OPTION_PROPOSAL]) {
+                cli_fail("alerts need a mail server that both nodes can use; name it with --mail-server");
+                return false;
+        }
         p->mail_server = config_xasprintf("%s%s", server && strstr(server, "://") ? "" : "smtp://",
                                           server ? server : "MAIL-SERVER");
         return true;

@@ -128,10 +128,11 @@ static bool add_named_unit(struct proposal *p, const char *name, json_t *named)
 
         set_add(names, name);
         const json_t *unit = read_units(p, names);
-        if (!unit || !text_ends_with(json_get_string(unit, "Id"), ".service"))
-                return !cli_fail(
-                        "systemd has no service '%s'; 'systemctl list-units --type=service' shows the names",
-                        name);
+        if (!unit || !text_ends_with(json_get_string(unit, "Id"), ".service")) {
+                cli_fail("systemd has no service '%s'; 'systemctl list-units --type=service' shows the names",
+                         name);
+                return false;
+        }
         set_add_words(parts, has_processes(unit) ? "" : json_get_string(unit, "ConsistsOf"));
         SET_FOREACH (parts, part)
                 if (is_in_service(p, json_object_get(p->units, part)))
@@ -139,8 +140,10 @@ static bool add_named_unit(struct proposal *p, const char *name, json_t *named)
         if (json_object_size(named) > before)
                 return true;
         set_add(named, json_get_string(unit, "Id"));
-        return is_in_service(p, unit) || has_word(unit, "ActiveState", "active") ||
-               !cli_fail("%s is not running, so haven cannot see what it needs; start it first", name);
+        if (is_in_service(p, unit) || has_word(unit, "ActiveState", "active"))
+                return true;
+        cli_fail("%s is not running, so haven cannot see what it needs; start it first", name);
+        return false;
 }
 
 static bool take_inventory(struct proposal *p, const json_t *names)
@@ -156,9 +159,11 @@ static bool take_inventory(struct proposal *p, const json_t *names)
         json_t *entry;
         size_t i;
 
-        if (!result)
-                return !cli_fail(
+        if (!result) {
+                cli_fail(
                         "cannot take the inventory with haven-inspect; check that the package haven is installed");
+                return false;
+        }
         json_array_foreach(json_object_get(result, "programs"), i, entry)
         {
                 json_object_set(
@@ -397,10 +402,11 @@ bool proposal_find_services(struct proposal *p)
                 return false;
         json_auto_t *chosen = choose_units(p, running, named);
         add_in_order(p, chosen);
-        return json_object_size(p->services) + json_object_size(p->databases) +
-                               json_object_size(p->projects) >
-                       0 ||
-               !cli_fail(
-                       "no application is running on this server; start it, or name its units, as in 'haven setup %s nginx'",
-                       p->peer);
+        if (json_object_size(p->services) + json_object_size(p->databases) + json_object_size(p->projects) >
+            0)
+                return true;
+        cli_fail(
+                "no application is running on this server; start it, or name its units, as in 'haven setup %s nginx'",
+                p->peer);
+        return false;
 }

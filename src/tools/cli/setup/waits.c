@@ -79,7 +79,10 @@ bool handover_wait_for_cluster(const struct handover *h)
 {
         struct goal goal = {.evaluate = evaluate_cluster, .settle = span_s(2), .patience = span_s(5)};
 
-        return wait_with_progress(h, &goal, CLUSTER_TIMEOUT) == GOAL_REACHED || !cli_fail("%s", goal.text);
+        if (wait_with_progress(h, &goal, CLUSTER_TIMEOUT) == GOAL_REACHED)
+                return true;
+        cli_fail("%s", goal.text);
+        return false;
 }
 
 /* --- The switch --- */
