@@ -8,7 +8,7 @@ systemd_headers = systemd.partial_dependency(compile_args: true, includes: true)
 base_lib = static_library(
   'base', base_sources, 'handle.c', 'json.c', 'perl_regex.c', 'redact.c', 'secret.c', 'child/process.c', 'net/route.c', 'net/vrf.c',
   'net/tcp_packet.c',
-  'system/boot_id.c', 'system/disk_protection.c',
+  'system/boot_id.c', 'system/directory_users.c', 'system/disk_protection.c',
   'system/libsystemd.c', 'system/mount_table.c', 'system/mount_visibility.c', 'system/privilege.c',
   'system/memory_file.c', 'system/packages.c', 'system/proc.c', 'system/protection.c',
   include_directories: inc, dependencies: [pcre2, base_headers, systemd_headers], c_args: optimize_sanitized)

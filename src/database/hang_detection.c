@@ -4,8 +4,8 @@
 #include "base/child/process.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
-#include "base/file.h"
 #include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -249,17 +249,10 @@ void data_hang_set_status(struct data_context *d)
  * not notice that its parent has exited. */
 static void kill_children(pid_t parent)
 {
-        static char children[1 << 17];
-        char *at = children;
+        auto_free pid_t *children = proc_read_children(parent);
 
-        (void)file_read_text(PATH_FORMAT("/proc/%d/task/%d/children", (int)parent, (int)parent), children,
-                             sizeof(children));
-        for (const char *word; (word = strsep(&at, " ")) != NULL;) {
-                pid_t child = (pid_t)strtol(word, NULL, 10);
-
-                if (child > 1)
-                        kill(child, SIGKILL);
-        }
+        for (const pid_t *child = children; child != NULL && *child != 0; child++)
+                kill(*child, SIGKILL);
 }
 
 void data_hang_kill_if_requested(struct data_context *d)

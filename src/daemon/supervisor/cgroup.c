@@ -7,6 +7,7 @@
 #include "base/path.h"
 #include "base/system/cgroup_tree.h"
 #include "base/system/mount_table.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "state/paths.h"
 
@@ -20,29 +21,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MOUNTINFO_BYTES_MAX       (256 * 1024) /* a machine with many containers has thousands of mounts */
-#define PROC_CGROUP_FILE_SIZE_MAX 8192
+#define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
 /* How many times to check whether a cgroup has become empty. The checks are DRAIN_POLL_NS apart, two seconds
  * in total. */
 #define DRAIN_ATTEMPTS_MAX 200
 #define DRAIN_POLL_NS      10000000
-
-/* Extracts the cgroup v2 path from the contents of /proc/PID/cgroup. It is on the line that begins with "0::"
- * (cgroups(7)). */
-static bool parse_cgroup_v2_path(const char *cgroup, char *own, size_t size)
-{
-        const char *line = text_starts_with(cgroup, "0::") ? cgroup : strstr(cgroup, "\n0::");
-
-        if (!line)
-                return false;
-        line += line[0] == '\n' ? 4 : 3;
-        size_t n = strcspn(line, "\n");
-        if (n >= size || n == 0 || line[0] != '/')
-                return false;
-        memcpy(own, line, n);
-        own[n] = '\0';
-        return true;
-}
 
 /* Parses one line of mountinfo, and returns whether it is a cgroup2 mount. The format is "ID PARENT
  * MAJOR:MINOR ROOT MOUNTPOINT OPTIONS... - TYPE SOURCE OPTIONS". */
@@ -81,11 +64,11 @@ static const char *relative_to_mount_root(const char *root, const char *own)
         return strcmp(own + n, "/") == 0 ? "" : own + n;
 }
 
-int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size_t size)
+int cgroup_path_find(const char *mountinfo, const char *own, char *path, size_t size)
 {
-        char own[PATH_SIZE], root[PATH_SIZE], point[PATH_SIZE];
+        char root[PATH_SIZE], point[PATH_SIZE];
 
-        if (!parse_cgroup_v2_path(cgroup, own, sizeof(own)))
+        if (!own[0])
                 return -ENOENT;
         for (const char *line = mountinfo; *line;) {
                 size_t n = strcspn(line, "\n");
@@ -100,26 +83,20 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
 static int get_process_cgroup_path(pid_t pid, char *path, size_t size)
 {
         auto_free char *mountinfo = NULL;
-        auto_free char *cgroup = NULL;
+        struct proc_cgroups cgroups;
         ssize_t n = file_read_all("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX, &mountinfo);
+        int error = n < 0 ? (int)n : proc_read_cgroups(pid ? pid : PROC_SELF, &cgroups);
 
-        if (n >= 0)
-                n = file_read_all(pid ? PATH_FORMAT("/proc/%d/cgroup", (int)pid) : "/proc/self/cgroup",
-                                  PROC_CGROUP_FILE_SIZE_MAX, &cgroup);
-        return n < 0 ? (int)n : cgroup_path_find(mountinfo, cgroup, path, size);
+        return error ? error : cgroup_path_find(mountinfo, cgroups.unified, path, size);
 }
 
 bool cgroup_is_database_process(const char *path, pid_t pid)
 {
-        char own[PATH_SIZE];
         const char *name = strrchr(path, '/');
-        auto_free char *text = NULL;
+        struct proc_cgroups cgroups;
 
-        return name &&
-               file_read_all(PATH_FORMAT("/proc/%d/cgroup", (int)pid), PROC_CGROUP_FILE_SIZE_MAX, &text) >=
-                       0 &&
-               parse_cgroup_v2_path(text, own, sizeof(own)) &&
-               strstr(own, PATH_FORMAT("%s" CGROUP_DATABASE_SUFFIX "/", name));
+        return name && proc_read_cgroups(pid, &cgroups) == 0 &&
+               strstr(cgroups.unified, PATH_FORMAT("%s" CGROUP_DATABASE_SUFFIX "/", name));
 }
 
 /* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or

@@ -15,9 +15,9 @@
  * make crash recovery necessary. */
 #define CGROUP_DATABASE_SUFFIX ".data"
 
-/* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and
- * /proc/self/cgroup. Returns 0, -ENOENT if no cgroup2 mount contains it, or -ENAMETOOLONG. */
-int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size_t size);
+/* Finds the directory of the cgroup `own`, a path as in struct proc_cgroups, from the contents of /proc/self/mountinfo.
+ * Returns 0, -ENOENT if no cgroup2 mount contains it, or -ENAMETOOLONG. */
+int cgroup_path_find(const char *mountinfo, const char *own, char *path, size_t size);
 
 /* Creates the cgroup haven.HASH below this process's own cgroup. HASH is derived from the run directory, to
  * keep several havend instances on one machine apart. Processes that an earlier supervisor left in the cgroup

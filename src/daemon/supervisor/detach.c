@@ -141,7 +141,7 @@ static int start_fd_holder(const struct supervisor *s, struct detach_record *r)
         if (!error && read(ready[0], &byte, 1) != 1)
                 error = -ESRCH;
         close(ready[0]);
-        r->started = error ? 0 : liveness_process_start_time(r->pid);
+        r->started = error ? 0 : proc_read_start_time(r->pid);
         return error;
 }
 
@@ -180,8 +180,8 @@ static bool is_fd_holder_running(const struct detach_record *r)
 {
         char name[32];
 
-        return liveness_process_start_time(r->pid) == r->started &&
-               proc_read_name(r->pid, name, sizeof(name)) && strcmp(name, HOLDER_PROGRAM) == 0;
+        return proc_read_start_time(r->pid) == r->started && proc_read_name(r->pid, name, sizeof(name)) &&
+               strcmp(name, HOLDER_PROGRAM) == 0;
 }
 
 static int reopen_fd_from_holder_process(const struct detach_record *r, int number, int flags, int *ret_fd)

@@ -4,7 +4,6 @@
 
 #include "base/cleanup.h"
 #include "base/duration.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "base/path.h"
@@ -263,18 +262,14 @@ static bool is_core_or_guard(int pid)
  * killed here, because such a container often has no cgroup through which they could be killed. */
 static unsigned kill_children(const struct supervisor *s)
 {
+        auto_free pid_t *children = proc_read_children(getpid());
         unsigned alive = 0;
-        int pid;
 
-        auto_fclose FILE *children =
-                file_open_stream(PATH_FORMAT("/proc/self/task/%d/children", (int)getpid()));
-        if (!children)
-                return 0;
-        while (fscanf(children, "%d", &pid) == 1) {
-                if ((getpid() == 1 && !is_core_or_guard(pid)) ||
-                    cgroup_is_database_process(s->shared->cgroup_root, pid))
+        for (const pid_t *child = children; child && *child; child++) {
+                if ((getpid() == 1 && !is_core_or_guard(*child)) ||
+                    cgroup_is_database_process(s->shared->cgroup_root, *child))
                         continue;
-                kill(pid, SIGKILL);
+                kill(*child, SIGKILL);
                 alive++;
         }
         return alive;

@@ -4,7 +4,7 @@
 
 #include "base/cleanup.h"
 #include "base/log.h"
-#include "base/system/liveness.h"
+#include "base/system/proc.h"
 #include "base/system/protection.h"
 #include "daemon/supervisor/cgroup.h"
 #include "state/state_file.h"
@@ -51,7 +51,7 @@ static void kill_orphaned_core(int fd)
         read_lock_file(fd, text);
         if (sscanf(text, "%d\n%d %llu", &supervisor, &core, &start) != 3 || start == 0)
                 return;
-        if (liveness_process_start_time(core) != start)
+        if (proc_read_start_time(core) != start)
                 return;
         log_warning("killed the haven-core process with pid %d, which was left over from an earlier "
                     "havend (pid %d)",
@@ -130,7 +130,7 @@ void lock_file_record_core_pid(struct supervisor *s)
         /* The child may not have executed haven-core yet, so it is identified by its start time and not by
          * its name. */
         snprintf(text, sizeof(text), "%d\n%d %llu\n", (int)getpid(), (int)s->core,
-                 liveness_process_start_time(s->core));
+                 proc_read_start_time(s->core));
         write_lock_file(s->lock, text);
 }
 

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "database/error_text.h"
 #include "database/package/unit.h"
@@ -73,11 +74,10 @@ static char *preload_entry(void)
 /* The dynamic linker starts the server even if a security policy denies access to the library. */
 static bool has_preloaded_library(pid_t pid)
 {
-        char line[2 * DATA_PATH_SIZE];
-        auto_fclose FILE *maps = file_open_stream(PATH_FORMAT("/proc/%d/maps", pid));
+        auto_fclose FILE *mappings = proc_open_mappings(pid);
 
-        while (maps != NULL && fgets(line, sizeof(line), maps) != NULL)
-                if (strstr(line, PRELOADED_LIBRARY) != NULL)
+        for (struct proc_mapping m; proc_next_mapping(mappings, &m);)
+                if (strstr(m.path, PRELOADED_LIBRARY) != NULL)
                         return true;
         return false;
 }

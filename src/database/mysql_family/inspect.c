@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "database/mysql_family/log_names.h"
 #include "database/mysql_family/outside_run.h"
@@ -49,14 +50,14 @@ pid_t maria_find_data_lock_holder(const char *data, bool *ret_hidden)
 /* Returns the rest of the process's first argument that begins with `prefix`, in a static buffer, or NULL. */
 static const char *find_process_argument(pid_t pid, const char *prefix)
 {
-        static char text[8192];
-        ssize_t n = file_read_head(PATH_FORMAT("/proc/%d/cmdline", (int)pid), text, sizeof(text));
+        static char rest[PATH_MAX];
+        auto_free char **arguments = proc_read_arguments(pid);
 
-        if (n <= 0)
-                return NULL;
-        for (const char *at = text; at < text + n; at += strlen(at) + 1)
-                if (text_starts_with(at, prefix))
-                        return at + strlen(prefix);
+        for (char **word = arguments; word != NULL && *word != NULL; word++)
+                if (text_starts_with(*word, prefix)) {
+                        text_copy(rest, sizeof(rest), *word + strlen(prefix));
+                        return rest;
+                }
         return NULL;
 }
 

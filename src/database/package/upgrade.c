@@ -2,6 +2,7 @@
 #include "database/package/upgrade.h"
 
 #include "base/cleanup.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
@@ -30,15 +31,25 @@ static struct {
         uint64_t postponed_until;
 } upgrade;
 
-static void check_program(void)
+/* Returns false if the file has not been removed. */
+static bool remove_deleted_suffix(char *path)
 {
         static const char suffix[] = " (deleted)";
+
+        if (!text_ends_with(path, suffix))
+                return false;
+        path[strlen(path) - strlen(suffix)] = '\0';
+        return true;
+}
+
+static void check_program(void)
+{
         char *program = upgrade.program;
         bool was_replaced = program[0] != '\0';
 
-        ssize_t n = readlink(PATH_FORMAT("/proc/%d/exe", (int)upgrade.pid), program, PATH_MAX - 1) -
-                    (ssize_t)strlen(suffix);
-        program[n > 0 && memcmp(program + n, suffix, strlen(suffix)) == 0 ? n : 0] = '\0';
+        (void)proc_read_program(upgrade.pid, program);
+        if (!remove_deleted_suffix(program))
+                program[0] = '\0';
         if (program[0] && (!was_replaced || access(program, X_OK) != 0 || proc_is_package_manager_running()))
                 upgrade.quiet_since = data_now_ms();
 }
@@ -46,14 +57,12 @@ static void check_program(void)
 /* haven's own preloaded library does not count, because an upgrade of haven requires no restart of a server. */
 static void check_libraries(void)
 {
-        auto_fclose FILE *maps = fopen(PATH_FORMAT("/proc/%d/maps", (int)upgrade.pid), "re");
-        char line[PATH_MAX + 128];
+        auto_fclose FILE *mappings = proc_open_mappings(upgrade.pid);
 
-        while (maps && !upgrade.library[0] && fgets(line, sizeof(line), maps)) {
-                const char *path = strchr(line, '/'), *end = path ? strstr(path, " (deleted)\n") : NULL;
-                if (end && strstr(line, " r-xp ") && strstr(path, ".so") && !strstr(path, "/haven-preload-"))
-                        text_format(upgrade.library, PATH_MAX, "%.*s", (int)(end - path), path);
-        }
+        for (struct proc_mapping m; !upgrade.library[0] && proc_next_mapping(mappings, &m);)
+                if (remove_deleted_suffix(m.path) && strcmp(m.permissions, "r-xp") == 0 &&
+                    strstr(m.path, ".so") && !strstr(m.path, "/haven-preload-"))
+                        text_copy(upgrade.library, PATH_MAX, m.path);
 }
 
 static const char *find_obstacle(const struct data_context *d)

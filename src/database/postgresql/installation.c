@@ -264,18 +264,13 @@ static bool is_server_process(pid_t pid, const char *data)
 {
         char there[PATH_MAX], name[32] = "";
 
-        if (!proc_read_name(pid, name, sizeof(name)) || !text_starts_with(name, "post"))
-                return false;
-        ssize_t n = readlink(PATH_FORMAT("/proc/%d/cwd", (int)pid), there, sizeof(there) - 1);
-        if (n == -1)
-                return false;
-        there[n] = '\0';
-        return strcmp(there, data) == 0;
+        return proc_read_name(pid, name, sizeof(name)) && text_starts_with(name, "post") &&
+               proc_read_working_directory(pid, there) && strcmp(there, data) == 0;
 }
 
 static bool has_server_process(const char *data)
 {
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
 
         for (pid_t pid; (pid = proc_next_pid(proc));)
                 if (is_server_process(pid, data))
@@ -335,7 +330,7 @@ void pg_kill_lingering_orphans(struct data_context *d)
         if (since == 0 || data_now_ms() < since + ORPHAN_GRACE_MS || data_job_is_running(d) ||
             realpath(d->settings.data, data) == NULL)
                 return;
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
         for (pid_t pid; (pid = proc_next_pid(proc));)
                 if (is_server_process(pid, data))
                         kill(pid, SIGKILL);

@@ -4,7 +4,7 @@
 #include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/file.h"
-#include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "database/error_text.h"
 #include "database/postgresql/replication/history_check.h"
@@ -371,26 +371,29 @@ static bool checkpoint_before_stop(struct data_context *d)
                data_now_ms() < pg->checkpoint_started_at + CHECKPOINT_TIMEOUT_MS;
 }
 
+static bool may_be_wal_sender(pid_t pid)
+{
+        auto_free char **title = proc_read_arguments(pid);
+
+        if (title == NULL)
+                return errno != ENOENT && errno != ESRCH;
+        return title[0] != NULL && strstr(title[0], "walsender") != NULL;
+}
+
 /* Once global/pg_control shows a clean shutdown, the remaining processes only reject clients. The final WAL
  * has reached the replicas when no WAL sender is left. */
 bool pg_is_shutdown_complete(const struct data_context *d)
 {
-        char children[4096] = "", title[8192], *at = children, *child;
-        pid_t pid = pg_get_engine(d)->postmaster.pid;
         uint64_t checkpoint;
         uint32_t state;
 
-        if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN ||
-            file_read(PATH_FORMAT("/proc/%d/task/%d/children", (int)pid, (int)pid), children,
-                      sizeof(children) - 1) < 0)
+        if (pg_read_cluster_state(d, &state, &checkpoint) != 0 || state != PG_STATE_SHUT_DOWN)
                 return false;
-        while ((child = strsep(&at, " ")) != NULL) {
-                ssize_t n =
-                        file_read_text(PATH_FORMAT("/proc/%d/cmdline", atoi(child)), title, sizeof(title));
-                if ((n < 0 && n != -ENOENT && n != -ESRCH) || strstr(title, "walsender") != NULL)
+        auto_free pid_t *children = proc_read_children(pg_get_engine(d)->postmaster.pid);
+        for (const pid_t *child = children; child != NULL && *child != 0; child++)
+                if (may_be_wal_sender(*child))
                         return false;
-        }
-        return true;
+        return children != NULL;
 }
 
 /* Waits briefly for the shutdown, so that the next loop iteration can report it at once to the nodes that are

@@ -3,8 +3,8 @@
 
 #include "base/cleanup.h"
 #include "base/directory.h"
-#include "base/file.h"
 #include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "database/hang_detection.h"
 
@@ -23,41 +23,34 @@
 #define SQLSTATE_DATABASE_CLOSED    "55000"
 #define SQLSTATE_CANNOT_CONNECT_NOW "57P03"
 
-static bool read_process_title(pid_t pid, char title[static PROCESS_TITLE_MAX])
+static pid_t *list_children(struct data_context *d)
 {
-        return file_read_head(PATH_FORMAT("/proc/%d/cmdline", pid), title, PROCESS_TITLE_MAX) > 0;
-}
-
-/* Returns the space-separated process IDs of the postmaster's children, to be read with next_child(). The
- * string is valid until the next call. */
-static char *list_children(struct data_context *d)
-{
-        static char children[1 << 17];
-        pid_t server = pg_get_engine(d)->postmaster.pid;
-
-        (void)file_read_text(PATH_FORMAT("/proc/%d/task/%d/children", (int)server, (int)server), children,
-                             sizeof(children));
-        return children;
+        return proc_read_children(pg_get_engine(d)->postmaster.pid);
 }
 
 /* Returns the next child in the list and reads its process title. Returns 0 at the end of the list. */
-static pid_t next_child(char **list, char title[static PROCESS_TITLE_MAX])
+static pid_t next_child(const pid_t **list, char title[static PROCESS_TITLE_MAX])
 {
-        for (const char *word; (word = strsep(list, " ")) != NULL;) {
-                pid_t child = (pid_t)strtol(word, NULL, 10);
+        while (*list != NULL && **list != 0) {
+                pid_t child = *(*list)++;
+                auto_free char **arguments = proc_read_arguments(child);
 
-                if (child > 1 && read_process_title(child, title))
+                if (arguments != NULL && arguments[0] != NULL) {
+                        text_copy(title, PROCESS_TITLE_MAX, arguments[0]);
                         return child;
+                }
         }
         return 0;
 }
 
 bool pg_has_startup_process(struct data_context *d)
 {
-        char title[PROCESS_TITLE_MAX], *children = list_children(d);
+        auto_free pid_t *children = list_children(d);
+        const pid_t *rest = children;
+        char title[PROCESS_TITLE_MAX];
 
         /* The title of a session of the user "startup" also has the client's address: HOST(PORT) or [local]. */
-        while (next_child(&children, title) != 0)
+        while (next_child(&rest, title) != 0)
                 if (strstr(title, ": startup") != NULL && strpbrk(title, "([") == NULL)
                         return true;
         return false;
@@ -67,9 +60,11 @@ bool pg_has_startup_process(struct data_context *d)
  * REINDEX takes, blocks new sessions before any timeout applies. */
 static bool are_new_sessions_locked_out(struct data_context *d)
 {
-        char title[PROCESS_TITLE_MAX], *children = list_children(d);
+        auto_free pid_t *children = list_children(d);
+        const pid_t *rest = children;
+        char title[PROCESS_TITLE_MAX];
 
-        while (next_child(&children, title) != 0)
+        while (next_child(&rest, title) != 0)
                 if (strstr(title, "[local] startup waiting") != NULL ||
                     strstr(title, "[local] authentication waiting") != NULL)
                         return true;
@@ -202,9 +197,11 @@ unsigned pg_end_client_sessions(struct data_context *d)
  * 15/main: walsender USER DATABASE HOST(PORT) ...". */
 void pg_kill_external_wal_senders(struct data_context *d)
 {
-        char title[PROCESS_TITLE_MAX], *children = list_children(d);
+        auto_free pid_t *children = list_children(d);
+        const pid_t *rest = children;
+        char title[PROCESS_TITLE_MAX];
 
-        for (pid_t child; (child = next_child(&children, title)) != 0;) {
+        for (pid_t child; (child = next_child(&rest, title)) != 0;) {
                 const char *sender = strstr(title, ": walsender ");
                 if (sender == NULL || strstr(sender, " " PG_REPLICATION_USER " ") != NULL ||
                     kill(child, SIGTERM) == -1)

@@ -3,7 +3,6 @@
 #include "mirror/fs/stale_mounts.h"
 
 #include "base/child/run.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/path.h"
 #include "base/system/mount_table.h"
@@ -54,16 +53,9 @@ static bool is_read_only_for(int pid, const char *path)
 
 static bool find_systemd_unit_of_process(int pid, char unit[static UNIT_NAME_SIZE])
 {
-        static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789:_.@-\\";
-        char text[4096];
+        char cgroup[PATH_MAX];
 
-        (void)file_read_text(PATH_FORMAT("/proc/%d/cgroup", pid), text, sizeof(text));
-        const char *end = strstr(text, ".service"), *start = end;
-        while (start && start > text && strchr(allowed, start[-1]))
-                start--;
-        if (start != end)
-                text_format(unit, UNIT_NAME_SIZE, "%.*s.service", (int)(end - start), start);
-        return start != end;
+        return proc_read_service_cgroup(pid, cgroup) && text_copy(unit, UNIT_NAME_SIZE, basename(cgroup));
 }
 
 /* Runs a systemctl command. Returns false if the command fails or its output is too long. */
@@ -400,7 +392,7 @@ static void *search_processes(void *user)
         struct process_search s = {.root = open(search_state.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
         bool ready = s.root != -1 && realpath(search_state.path, s.path) &&
                      fstat(s.root, &s.root_stat) == 0 && find_mirrored_directory_mount(&s);
-        auto_closedir DIR *d = ready ? opendir("/proc") : NULL;
+        auto_closedir DIR *d = ready ? proc_open_all() : NULL;
 
         search_state.cause[0] = '\0';
         search_state.complete = d != NULL;

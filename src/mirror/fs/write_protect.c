@@ -2,8 +2,6 @@
 #include "mirror/fs/write_protect.h"
 
 #include "base/compat/mount_api.h"
-#include "base/directory.h"
-#include "base/file.h"
 #include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/system/proc.h"
@@ -231,29 +229,18 @@ void write_protect_end_removal(bool begun)
 
 /* --- Finding processes that still write --- */
 
-static bool is_open_for_writing(pid_t pid, const char *fd)
-{
-        char text[512];
-
-        (void)file_read_text(PATH_FORMAT("/proc/%d/fdinfo/%s", pid, fd), text, sizeof(text));
-        const char *flags = strstr(text, "flags:");
-        return flags && (strtoul(flags + 6, NULL, 8) & O_ACCMODE) != O_RDONLY;
-}
-
 /* Finds a file in the tree that the process has open for writing. */
 static bool find_file_open_for_writing(const char *tree, const char *patterns, pid_t pid,
                                        char file[static ITEM_PATH_SIZE])
 {
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        auto_closedir DIR *files = proc_open_files(pid);
 
-        for (const struct dirent *e; (e = directory_next(d));) {
-                ssize_t n = readlinkat(dirfd(d), e->d_name, file, ITEM_PATH_SIZE - 1);
-
-                file[n > 0 ? n : 0] = '\0';
-                if (path_is_within(file, tree) && is_open_for_writing(pid, e->d_name) &&
-                    !pattern_excludes(patterns, file + strlen(tree) + 1, false))
+        for (struct proc_file f; proc_next_file(files, &f);)
+                if (path_is_within(f.target, tree) && proc_file_is_writable(files, f.fd) &&
+                    !pattern_excludes(patterns, f.target + strlen(tree) + 1, false)) {
+                        text_copy(file, ITEM_PATH_SIZE, f.target);
                         return true;
-        }
+                }
         return false;
 }
 
@@ -261,7 +248,7 @@ bool write_protect_find_writer(const struct mirror_tree *t, const char *patterns
                                char text[static WRITER_TEXT_SIZE])
 {
         char file[ITEM_PATH_SIZE], name[32], tree[PATH_MAX];
-        auto_closedir DIR *d = realpath(t->path, tree) ? opendir("/proc") : NULL;
+        auto_closedir DIR *d = realpath(t->path, tree) ? proc_open_all() : NULL;
 
         for (pid_t pid; (pid = proc_next_pid(d));) {
                 if (pid == getpid() || !find_file_open_for_writing(tree, patterns, pid, file))

@@ -3,8 +3,7 @@
 #include "mirror/scan/content.h"
 
 #include "base/clock.h"
-#include "base/directory.h"
-#include "base/file.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "mirror/backlog.h"
 #include "mirror/fs/attributes.h"
@@ -191,32 +190,19 @@ static void collect_writer_pids_from_events(int watch, struct writer_pid_set *w)
         w->unknown = true;
 }
 
-/* Returns the open flags from the fdinfo file `name`, or -1 if the descriptor refers to another inode or has
- * been closed. */
-static long read_open_flags(pid_t pid, const char *name, uint64_t inode)
-{
-        char text[256];
-
-        (void)file_read_head(PATH_FORMAT("/proc/%d/fdinfo/%s", pid, name), text, sizeof(text));
-        /* The "ino" field requires Linux 5.14. */
-        const char *flags = strstr(text, "\nflags:"), *number = strstr(text, "\nino:");
-        return flags && number && strtoull(number + 5, NULL, 10) == inode ? strtol(flags + 7, NULL, 8) : -1;
-}
-
 /* Returns true if the process has the inode open for writing, and only for appending. The function reads
  * /proc/PID/fdinfo, because a stat() of the process's other descriptors could hang on a network file
  * system. */
 static bool is_append_only_writer(pid_t pid, uint64_t inode)
 {
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fdinfo", pid));
+        auto_closedir DIR *descriptors = proc_open_descriptors(pid);
         bool appends = false, overwrites = false;
 
-        for (const struct dirent *e; !overwrites && (e = directory_next(d));) {
-                long flags = read_open_flags(pid, e->d_name, inode);
-                if (flags == -1 || (flags & O_ACCMODE) == O_RDONLY)
+        for (struct proc_descriptor d; !overwrites && proc_next_descriptor(descriptors, &d);) {
+                if (d.inode != inode || (d.flags & O_ACCMODE) == O_RDONLY)
                         continue;
                 appends = true;
-                overwrites = (flags & O_ACCMODE) != O_WRONLY || !(flags & O_APPEND);
+                overwrites = (d.flags & O_ACCMODE) != O_WRONLY || !(d.flags & O_APPEND);
         }
         return appends && !overwrites;
 }

@@ -9,6 +9,7 @@
 #include "base/cleanup.h"
 #include "base/file.h"
 #include "base/parse.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "net/heartbeat/key.h"
@@ -29,10 +30,7 @@ static void keep_first_error(void *user, const char *file, int line, const char 
 /* havend runs in the cgroup of its unit, or in one below it. */
 static bool runs_as_unit(const json_t *boot)
 {
-        char path[64], cgroups[4096] = "";
-
-        text_format(path, sizeof(path), "/proc/%lld/cgroup", (long long)json_get_integer(boot, "havend"));
-        return file_read(path, cgroups, sizeof(cgroups) - 1) > 0 && strstr(cgroups, "/havend.service");
+        return proc_cgroup_contains((pid_t)json_get_integer(boot, "havend"), "/havend.service");
 }
 
 /* Returns whether the host name selects the node at the next boot. The command line of the process does not

@@ -8,7 +8,6 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/log.h"
-#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "net/heartbeat/frame.h"
@@ -57,7 +56,7 @@ static speed_t baud_to_speed(int baud)
 
 static bool process_has_device_open(pid_t pid, dev_t device)
 {
-        auto_closedir DIR *dir = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        auto_closedir DIR *dir = proc_open_files(pid);
         struct stat st;
 
         for (const struct dirent *e; (e = directory_next(dir));)
@@ -71,7 +70,7 @@ static bool process_has_device_open(pid_t pid, dev_t device)
  * milliseconds. */
 static void find_process_using_device(dev_t device, char owner[static TTY_OWNER_SIZE])
 {
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
         char name[32];
 
         for (pid_t pid; (pid = proc_next_pid(proc));)

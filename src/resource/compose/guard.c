@@ -6,6 +6,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/cgroup_tree.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
 #include <poll.h>
@@ -110,10 +111,8 @@ static void send_stop_signal(const json_t *container)
 {
         pid_t pid = (pid_t)json_get_integer(container, "pid");
         int number = parse_signal(json_get_string(container, "stop_signal"));
-        char cgroups[PATH_MAX];
 
-        if (pid > 1 && file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), cgroups, sizeof(cgroups)) > 0 &&
-            strstr(cgroups, json_get_string(container, "id")))
+        if (pid > 1 && proc_cgroup_contains(pid, json_get_string(container, "id")))
                 (void)kill(pid, number);
         else
                 cgroup_tree_signal(json_get_string(container, "cgroup"), number);

@@ -4,7 +4,6 @@
 
 #include "base/child/run.h"
 #include "base/cleanup.h"
-#include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/proc.h"
@@ -88,17 +87,6 @@ void gluster_daemon_start_locked(void)
         }
 }
 
-/* Returns the cgroup of a process, such as "/system.slice/havend.service/haven.1/GROUP/VOLUME", or "". */
-static const char *read_process_cgroup(const char *pid, char path[static PATH_MAX])
-{
-        static char text[PATH_MAX];
-
-        (void)file_read_text(PATH_FORMAT("/proc/%.20s/cgroup", pid), text, sizeof(text));
-        const char *at = strstr(text, "0::");
-        snprintf(path, PATH_MAX, "%.*s", at ? (int)strcspn(at + 3, "\n") : 0, at ? at + 3 : "");
-        return path;
-}
-
 /* Returns true if `cgroup` belongs to another resource of the same havend: it differs from `own`, but the two
  * paths are equal except for their last two components (GROUP/VOLUME). */
 static bool is_sibling_cgroup(const char *cgroup, const char *own)
@@ -112,34 +100,33 @@ static bool is_sibling_cgroup(const char *cgroup, const char *own)
 
 /* A gluster process that haven has started, or a haven-gluster process that is starting a volume. */
 struct gluster_process {
-        char pid[24], name[32];
-        char cgroup[PATH_MAX];
+        pid_t pid;
+        char name[32];
+        struct proc_cgroups cgroups;
         bool in_sibling_cgroup;
 };
 
 static bool is_helper_starting_volume(const struct gluster_process *p)
 {
-        char words[PATH_MAX];
+        auto_free char **arguments =
+                strcmp(p->name, "haven-gluster") == 0 ? proc_read_arguments(p->pid) : NULL;
 
-        if (strcmp(p->name, "haven-gluster") != 0)
-                return false;
-        ssize_t n = file_read(PATH_FORMAT("/proc/%.20s/cmdline", p->pid), words, sizeof(words) - 2);
-        words[n > 0 ? n : 0] = words[n > 0 ? n + 1 : 1] = '\0';
-        return strcmp(words + strlen(words) + 1, "start") == 0;
+        return arguments && arguments[0] && arguments[1] && strcmp(arguments[1], "start") == 0;
 }
 
 static bool next_gluster_process(DIR *proc, struct gluster_process *ret)
 {
-        char own[PATH_MAX];
+        struct proc_cgroups own;
 
-        read_process_cgroup("self", own);
-        for (pid_t pid; (pid = proc_next_pid(proc));) {
-                text_format(ret->pid, sizeof(ret->pid), "%d", pid);
-                proc_read_name(pid, ret->name, sizeof(ret->name));
+        (void)proc_read_cgroups(PROC_SELF, &own);
+        while ((ret->pid = proc_next_pid(proc))) {
+                proc_read_name(ret->pid, ret->name, sizeof(ret->name));
                 if (!text_starts_with(ret->name, "gluster") && !is_helper_starting_volume(ret))
                         continue;
-                ret->in_sibling_cgroup = is_sibling_cgroup(read_process_cgroup(ret->pid, ret->cgroup), own);
-                if (ret->in_sibling_cgroup || (own[0] && strcmp(ret->cgroup, own) == 0))
+                (void)proc_read_cgroups(ret->pid, &ret->cgroups);
+                ret->in_sibling_cgroup = is_sibling_cgroup(ret->cgroups.unified, own.unified);
+                if (ret->in_sibling_cgroup ||
+                    (own.unified[0] && strcmp(ret->cgroups.unified, own.unified) == 0))
                         return true;
         }
         return false;
@@ -150,7 +137,7 @@ static bool next_gluster_process(DIR *proc, struct gluster_process *ret)
  * processes in this volume's cgroup. */
 static int signal_processes(int number, bool daemon)
 {
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
         struct gluster_process p;
         int count = 0;
 
@@ -158,7 +145,7 @@ static int signal_processes(int number, bool daemon)
                 if (daemon ? strcmp(p.name, "glusterd") != 0
                            : p.in_sibling_cgroup || is_helper_starting_volume(&p))
                         continue;
-                kill((pid_t)strtol(p.pid, NULL, 10), number);
+                kill(p.pid, number);
                 count++;
         }
         return count;
@@ -182,21 +169,21 @@ bool gluster_daemon_stop(void)
 /* Finds the cgroup of another volume that is mounted (it has a client process) or is being started. */
 static bool find_sibling_cgroup(char cgroup[static PATH_MAX])
 {
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
         struct gluster_process p;
         bool found = false;
 
         while (!found && next_gluster_process(proc, &p))
                 found = p.in_sibling_cgroup &&
                         (strcmp(p.name, "glusterfs") == 0 || is_helper_starting_volume(&p));
-        snprintf(cgroup, PATH_MAX, "%s", found ? p.cgroup : "");
+        snprintf(cgroup, PATH_MAX, "%s", found ? p.cgroups.unified : "");
         return found;
 }
 
 static void move_processes_to_cgroup(const char *cgroup)
 {
         char path[PATH_MAX + 64];
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
         struct gluster_process p;
 
         snprintf(path, sizeof(path), "/sys/fs/cgroup%s/cgroup.procs", cgroup);
@@ -204,7 +191,7 @@ static void move_processes_to_cgroup(const char *cgroup)
                 auto_close int fd = p.in_sibling_cgroup ? -1 : open(path, O_WRONLY | O_CLOEXEC);
                 if (fd == -1)
                         continue;
-                if (write(fd, p.pid, strlen(p.pid)) == -1)
+                if (dprintf(fd, "%d", p.pid) < 0)
                         fprintf(stderr, "cannot move the process %s to cgroup %s: %s\n", p.name, cgroup,
                                 strerror(errno));
         }

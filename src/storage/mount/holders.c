@@ -5,6 +5,7 @@
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/parse.h"
 #include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
@@ -39,16 +40,15 @@
 
 #define PROC_PATH_SIZE 64
 
-/* Returns true if the descriptor of process `pid` is a Unix socket. The test uses only /proc, without copying
+/* Returns true if the socket of process `pid` is a Unix socket. The test uses only /proc, without copying
  * the descriptor into this process. Copying a network socket would move it into this process's traffic class,
  * so the caller must copy only Unix sockets. */
-static bool is_unix_socket(pid_t pid, const char *descriptor)
+static bool is_unix_socket(pid_t pid, int descriptor)
 {
-        char path[PROC_PATH_SIZE + NAME_MAX], text[16];
+        char text[16];
 
-        text_format(path, sizeof(path), "/proc/%d/fd/%s", pid, descriptor);
-        return readlink(path, text, sizeof(text)) > 8 && memcmp(text, "socket:[", 8) == 0 &&
-               getxattr(path, "system.sockprotoname", text, sizeof(text)) >= 4 &&
+        return getxattr(PATH_FORMAT("/proc/%d/fd/%d", pid, descriptor), "system.sockprotoname", text,
+                        sizeof(text)) >= 4 &&
                memcmp(text, "UNIX", 4) == 0;
 }
 
@@ -75,10 +75,11 @@ static bool unix_sockets_any_match(pid_t pid, bool (*matches)(const struct statx
 
         if (process == -1)
                 return false;
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
-        for (const struct dirent *entry; !found && (entry = directory_next(d));)
-                found = is_unix_socket(pid, entry->d_name) &&
-                        stat_bound_file(process, atoi(entry->d_name), &file) && matches(&file, user);
+        auto_closedir DIR *d = proc_open_files(pid);
+        unsigned inode;
+        for (int fd; !found && (fd = proc_next_socket(d, &inode)) >= 0;)
+                found = is_unix_socket(pid, fd) && stat_bound_file(process, fd, &file) &&
+                        matches(&file, user);
         return found;
 }
 
@@ -114,20 +115,12 @@ static const struct mount_subtree *get_process_mount_subtree(pid_t pid, dev_t de
 
 static bool has_open_file_in_mounts(pid_t pid, const struct mount_subtree *subtree)
 {
-        char text[1024];
-        bool found = false;
+        auto_closedir DIR *descriptors = proc_open_descriptors(pid);
 
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fdinfo", pid));
-        for (const struct dirent *entry; !found && (entry = directory_next(d));) {
-                auto_close int fd = openat(dirfd(d), entry->d_name, O_RDONLY | O_CLOEXEC);
-                ssize_t n = fd == -1 ? -1 : read(fd, text, sizeof(text) - 1);
-                if (n <= 0)
-                        continue;
-                text[n] = '\0';
-                const char *id = strstr(text, "mnt_id:");
-                found = id && subtree_has_mount_id(subtree, atoi(id + strlen("mnt_id:")));
-        }
-        return found;
+        for (struct proc_descriptor d; proc_next_descriptor(descriptors, &d);)
+                if (subtree_has_mount_id(subtree, d.mount_id))
+                        return true;
+        return false;
 }
 
 /* Returns true if the file `path` on `device` lies in one of the mounts of `subtree`. The device number alone is
@@ -145,16 +138,12 @@ static bool is_in_submount(const struct mount_subtree *subtree, dev_t device, co
  * in one of the mounts of `subtree`. `subtree` may be NULL. */
 static bool has_mapped_file_on_device(pid_t pid, dev_t device, const struct mount_subtree *subtree)
 {
-        char line[PATH_MAX + 128];
-        unsigned major, minor;
-        bool found = false;
+        auto_fclose FILE *mappings = proc_open_mappings(pid);
 
-        auto_fclose FILE *maps = file_open_stream(PATH_FORMAT("/proc/%d/maps", pid));
-        while (maps && !found && fgets(line, sizeof(line), maps))
-                found = sscanf(line, "%*s %*s %*s %x:%x", &major, &minor) == 2 &&
-                        (makedev(major, minor) == device ||
-                         is_in_submount(subtree, makedev(major, minor), line + strcspn(line, "/")));
-        return found;
+        for (struct proc_mapping m; proc_next_mapping(mappings, &m);)
+                if (m.device == device || is_in_submount(subtree, m.device, m.path))
+                        return true;
+        return false;
 }
 
 /* Returns true if the process's "cwd" or "root" is on one of the mounts in `subtree`. The path is compared first,
@@ -202,17 +191,15 @@ static bool uses_file_system(pid_t pid, dev_t device)
  * without mounting it. */
 static bool has_block_device_open(pid_t pid, dev_t device)
 {
-        char target[sizeof("/dev/") - 1];
+        auto_closedir DIR *files = proc_open_files(pid);
         struct statx st;
-        bool found = false;
 
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
-        for (const struct dirent *entry; !found && (entry = directory_next(d));)
-                found = readlinkat(dirfd(d), entry->d_name, target, sizeof(target)) == sizeof(target) &&
-                        memcmp(target, "/dev/", sizeof(target)) == 0 &&
-                        statx(dirfd(d), entry->d_name, AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 &&
-                        S_ISBLK(st.stx_mode) && makedev(st.stx_rdev_major, st.stx_rdev_minor) == device;
-        return found;
+        for (struct proc_file f; proc_next_file(files, &f);)
+                if (text_starts_with(f.target, "/dev/") &&
+                    statx(dirfd(files), PATH_FORMAT("%d", f.fd), AT_STATX_DONT_SYNC, STATX_TYPE, &st) == 0 &&
+                    S_ISBLK(st.stx_mode) && makedev(st.stx_rdev_major, st.stx_rdev_minor) == device)
+                        return true;
+        return false;
 }
 
 /* Returns true if the file is on `device`. Uses only cached attributes, because asking a file server might
@@ -228,7 +215,7 @@ static bool is_path_on_device(int directory, const char *name, dev_t device)
 /* Returns true if the process uses a lazily unmounted file system, which appears in no mount table. */
 static bool uses_detached_mount(pid_t pid, dev_t device)
 {
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        auto_closedir DIR *d = proc_open_files(pid);
         if (!d)
                 return false;
         bool found = is_path_on_device(dirfd(d), "../cwd", device) ||
@@ -249,7 +236,7 @@ static void record_holder(struct holder_process *h, pid_t pid)
 static size_t find_processes(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
                              struct holder_process ret_list[static HOLDER_PROCESSES_MAX])
 {
-        auto_closedir DIR *d = opendir("/proc");
+        auto_closedir DIR *d = proc_open_all();
         size_t count = 0;
 
         cached_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
@@ -290,7 +277,7 @@ size_t holders_find_in_other_namespaces(dev_t device,
 {
         static ino_t known[HOLDER_PROCESSES_MAX + 1];
         size_t count = 0;
-        auto_closedir DIR *d = opendir("/proc");
+        auto_closedir DIR *d = proc_open_all();
 
         cached_namespace = 0;
         get_process_mount_subtree(getpid(), device);

@@ -2,6 +2,7 @@
 #include "base/file.h"
 #include "base/path.h"
 #include "base/system/privilege.h"
+#include "base/system/proc.h"
 #include "storage/nfs/nfs.h"
 
 #include <errno.h>
@@ -24,10 +25,9 @@ static bool is_nfs_daemon(pid_t pid)
 {
         char program[PATH_MAX];
 
-        ssize_t n = pid > 1 ? readlink(PATH_FORMAT("/proc/%d/exe", pid), program, sizeof(program) - 1) : -1;
-        program[n > 0 ? n : 0] = '\0';
-        return strstr(program, "/ganesha.nfsd") || strstr(program, "/haven-nfs") ||
-               strstr(program, "/rpc.statd");
+        return pid > 1 && proc_read_program(pid, program) &&
+               (strstr(program, "/ganesha.nfsd") || strstr(program, "/haven-nfs") ||
+                strstr(program, "/rpc.statd"));
 }
 
 pid_t nfs_running_daemon_pid(const char *record)

@@ -15,14 +15,15 @@
 #include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/directory_users.h"
 #include "base/system/mount_visibility.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/types/volume/settings.h"
 #include "storage/volume/copy.h"
 #include "storage/volume/local_path.h"
 #include "storage/volume/metadata.h"
 #include "storage/volume/protection.h"
-#include "storage/volume/users.h"
 #include "storage/volume/volume.h"
 
 #include <errno.h>
@@ -192,12 +193,32 @@ static void refuse_other_mounts(const char *path, bool is_bound)
         mount_table_free(&t);
 }
 
+static size_t find_users(const char *directory, enum directory_use use,
+                         pid_t ret_pid[static DIRECTORY_USERS_MAX])
+{
+        ssize_t count = directory_users_find(directory, use, ret_pid);
+
+        volume_require(count >= 0, "read /proc");
+        return (size_t)count;
+}
+
+/* Returns a text such as "redis-server (pid 812)", which is valid until the next call. */
+static const char *describe_user(pid_t pid)
+{
+        static char text[64];
+        char name[32];
+
+        (void)proc_read_name(pid, name, sizeof(name));
+        text_format(text, sizeof(text), "%s (pid %d)", name, pid);
+        return text;
+}
+
 /* A server that was started on the placeholder would keep serving it. The server gets no chance to save its state,
  * which would overwrite the volume's. Its replacement finds the volume mounted. */
 static void mount_path(const struct catalog *c, struct local_path *p)
 {
-        static pid_t users[USERS_MAX];
-        size_t count = users_find(p->path, USE_WRITING, users);
+        static pid_t users[DIRECTORY_USERS_MAX];
+        size_t count = find_users(p->path, USE_WRITING, users);
 
         refuse_other_mounts(p->path, false);
         local_path_retire(p);
@@ -209,7 +230,7 @@ static void mount_path(const struct catalog *c, struct local_path *p)
         protection_apply_options(p, c->paths, OPTIONS(p->path), tree);
         for (size_t i = 0; i < count; i++) {
                 agent_log_event("killing %s, which uses this node's own %s instead of the volume",
-                                users_describe(users[i]), p->path);
+                                describe_user(users[i]), p->path);
                 (void)kill(users[i], SIGKILL);
         }
         volume_require(
@@ -341,15 +362,15 @@ void catalog_follow(const struct volume *v, const char *held)
         agent_fail(
                 AGENT_FAILED,
                 "%s uses %s, and does not stop with the group; stop that process, or add its service to the group",
-                users_describe(pid), path);
+                describe_user(pid), path);
 }
 
 static void refuse_users(const struct catalog *c, const char *path, const char *directory,
                          enum directory_use use)
 {
-        static pid_t users[USERS_MAX];
+        static pid_t users[DIRECTORY_USERS_MAX];
 
-        if (users_find(directory, use, users) == 0)
+        if (find_users(directory, use, users) == 0)
                 return;
         (void)file_write_text(PATH_FORMAT("%s/user", c->volume->run_dir), PATH_FORMAT("%d", users[0]), 0600);
         fail_because_of_user(path, users[0]);
@@ -360,7 +381,7 @@ static void refuse_known_user(const struct catalog *c, const char *path)
 {
         pid_t pid = (pid_t)file_read_number(PATH_FORMAT("%s/user", c->volume->run_dir), 0);
 
-        if (pid > 0 && users_include(pid, path, USE_ANY))
+        if (pid > 0 && directory_users_include(pid, path, USE_ANY))
                 fail_because_of_user(path, pid);
 }
 

@@ -9,6 +9,7 @@
 #include "base/io.h"
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "director/ipvs/ipvs.h"
 #include "state/paths.h"
@@ -177,7 +178,7 @@ int ldirectord_load_config(struct ldirectord_instance *instance, bool to_stderr)
  * if there is no pid file, and -1 if the file is stale. */
 static pid_t find_daemon_pid(const struct ldirectord_instance *instance)
 {
-        char text[32] = "", path[64], command[512];
+        char text[32] = "";
         long pid;
 
         if (file_read(instance->pid_path, text, sizeof(text) - 1) < 0)
@@ -185,9 +186,11 @@ static pid_t find_daemon_pid(const struct ldirectord_instance *instance)
         pid = strtol(text, NULL, 10);
         if (pid <= 1)
                 return -1;
-        snprintf(path, sizeof(path), "/proc/%ld/cmdline", pid);
-        ssize_t n = file_read_head(path, command, sizeof(command));
-        return n > 0 && memmem(command, (size_t)n, "ldirectord", strlen("ldirectord")) ? (pid_t)pid : -1;
+        auto_free char **arguments = proc_read_arguments((pid_t)pid);
+        for (char **word = arguments; word && *word; word++)
+                if (strstr(*word, "ldirectord"))
+                        return (pid_t)pid;
+        return -1;
 }
 
 void ldirectord_remove_pid_file(const struct ldirectord_instance *instance)

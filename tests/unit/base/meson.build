@@ -11,4 +11,5 @@ test('base-io', executable('test-base-io', 'io_test.c', dependencies: [base, cmo
 test('base-json', executable('test-base-json', 'json_test.c', dependencies: [base, jansson, cmocka]))
 test('base-handle', executable('test-base-handle', 'handle_test.c', dependencies: [base, uv, cmocka]))
 test('base-values', executable('test-base-values', 'values_test.c', dependencies: [base, cmocka]))
+test('base-proc', executable('test-base-proc', 'proc_test.c', dependencies: [base, cmocka]))
 test('base-system', executable('test-base-system', 'system_test.c', dependencies: [base, cmocka]))

@@ -2,29 +2,14 @@
 #include "base/system/liveness.h"
 
 #include <setjmp.h>
-#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
-
-static void process_is_identified_by_start_time(void **state)
-{
-        pid_t child = fork();
-
-        if (child == 0)
-                _exit(pause());
-        assert_true(liveness_process_start_time(child) >= liveness_process_start_time(getpid()));
-        assert_true(liveness_process_start_time(getpid()) > 0);
-        kill(child, SIGKILL);
-        waitpid(child, NULL, 0);
-        assert_true(liveness_process_start_time(child) == 0);
-}
 
 static void write_events(const char *dir, const char *text)
 {
@@ -60,7 +45,6 @@ static void cgroup_is_empty_only_if_the_kernel_reports_it(void **state)
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(process_is_identified_by_start_time),
                 cmocka_unit_test(cgroup_is_empty_only_if_the_kernel_reports_it),
         };
 

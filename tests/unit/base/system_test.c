@@ -5,7 +5,6 @@
 #include "base/file.h"
 #include "base/io.h"
 #include "base/net/socket.h"
-#include "base/system/proc.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -14,7 +13,6 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -145,20 +143,6 @@ static void tcp_connection_uses_the_source_address(void **state)
         assert_int_equal(socket_listen_tcp(&to, port, 1), -EADDRINUSE);
 }
 
-static void process_list_includes_this_process(void **state)
-{
-        auto_closedir DIR *proc = opendir("/proc");
-        char name[10];
-        int found = 0;
-
-        for (pid_t pid; (pid = proc_next_pid(proc));)
-                found += pid == getpid();
-        assert_int_equal(found, 1);
-        assert_int_equal(prctl(PR_SET_NAME, "test-base-long"), 0); /* An emulator would show its own name. */
-        assert_true(proc_read_name(getpid(), name, sizeof(name)));
-        assert_string_equal(name, "test-base");
-}
-
 static void set_word(const void *user)
 {
         setenv("WORD", user, 1);
@@ -222,7 +206,6 @@ int main(void)
                 cmocka_unit_test(descriptor_is_closed_unless_taken),
                 cmocka_unit_test(unix_listener_replaces_a_stale_socket),
                 cmocka_unit_test(tcp_connection_uses_the_source_address),
-                cmocka_unit_test(process_list_includes_this_process),
                 cmocka_unit_test(spawned_program_gets_descriptors_and_environment),
                 cmocka_unit_test(failed_spawn_leaves_no_process),
                 cmocka_unit_test(forked_function_sets_the_exit_status),

@@ -1,5 +1,7 @@
 #include "daemon/supervisor/cgroup.h"
 
+#include "base/system/proc.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -47,7 +49,9 @@ static void the_own_cgroup_is_found(void **state)
 {
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
                 char path[512] = "";
-                int error = cgroup_path_find(rows[i].mountinfo, rows[i].cgroup, path, sizeof(path));
+                struct proc_cgroups cgroups;
+                proc_parse_cgroups(rows[i].cgroup, &cgroups);
+                int error = cgroup_path_find(rows[i].mountinfo, cgroups.unified, path, sizeof(path));
                 if (error != rows[i].error || (rows[i].path && strcmp(path, rows[i].path) != 0))
                         fail_msg("%s: %d '%s'", rows[i].name, error, path);
         }
@@ -57,7 +61,7 @@ static void a_path_that_does_not_fit_is_refused(void **state)
 {
         char path[16];
 
-        assert_int_equal(cgroup_path_find(PURE, "0::/system.slice\n", path, sizeof(path)), -ENAMETOOLONG);
+        assert_int_equal(cgroup_path_find(PURE, "/system.slice", path, sizeof(path)), -ENAMETOOLONG);
 }
 
 /* A database server stands beside what a release kills, however deep. */

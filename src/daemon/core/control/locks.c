@@ -16,10 +16,9 @@
  * lock_ownership.c grants and releases the locks. */
 #include "daemon/core/core.h"
 
-#include "base/file.h"
+#include "base/cleanup.h"
 #include "base/handle.h"
 #include "base/log.h"
-#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 #include "daemon/core/control/locks_internal.h"
@@ -112,14 +111,14 @@ void core_locks_reject_client(struct lock_client *c, enum api_error code, const 
 }
 
 /* Returns COMMAND from the arguments of `haven lock NAME -- COMMAND`, or NULL if there is none. */
-static const char *find_command_in_cmdline(const char *words, size_t n, const char *lock)
+static const char *find_command_in_cmdline(char *const *arguments, const char *lock)
 {
         bool named = false;
 
-        for (const char *word = words; word < words + n; word += strlen(word) + 1) {
-                if (named && strcmp(word, "--") != 0)
-                        return word;
-                named |= strcmp(word, lock) == 0;
+        for (char *const *word = arguments; word && *word; word++) {
+                if (named && strcmp(*word, "--") != 0)
+                        return *word;
+                named |= strcmp(*word, lock) == 0;
         }
         return NULL;
 }
@@ -128,15 +127,11 @@ static const char *find_command_in_cmdline(const char *words, size_t n, const ch
  * reading /proc does not wait for a disk. */
 static void describe_client_process(struct lock_client *c)
 {
-        char name[32] = "", words[2048] = "";
-        const char *command = NULL;
+        char name[32] = "";
 
         (void)proc_read_name(c->pid, name, sizeof(name));
-        ssize_t n = strcmp(name, "haven") == 0 ? file_read(PATH_FORMAT("/proc/%d/cmdline", (int)c->pid),
-                                                           words, sizeof(words) - 1)
-                                               : 0;
-        if (n > 0)
-                command = find_command_in_cmdline(words, (size_t)n, c->name + 1);
+        auto_free char **arguments = strcmp(name, "haven") == 0 ? proc_read_arguments(c->pid) : NULL;
+        const char *command = find_command_in_cmdline(arguments, c->name + 1);
         if (command)
                 text_copy(name, sizeof(name), strrchr(command, '/') ? strrchr(command, '/') + 1 : command);
         text_format(c->description, sizeof(c->description), "%s, process %d", text_sanitize(name),

@@ -2,7 +2,8 @@
  * may connect. */
 #include "database/postgresql/replication/history_check.h"
 
-#include "base/file.h"
+#include "base/cleanup.h"
+#include "base/system/proc.h"
 #include "database/postgresql/postgresql_internal.h"
 
 #include <signal.h>
@@ -112,10 +113,9 @@ static bool is_waiting_for_archive(struct data_context *d)
                 "where backend_type = 'startup'");
         int pid = (int)pg_get_number(r, 0, 0);
         bool unchanged = r != NULL && pg_get_number(r, 0, 1) == pg->state.replayed;
-        const char *path = PATH_FORMAT("/proc/%d/task/%d/children", pid, pid);
-        char children[64];
+        auto_free pid_t *children = proc_read_children(pid);
 
-        return unchanged && file_read(path, children, sizeof(children)) > 0 && !pg_has_next_wal_segment(d);
+        return unchanged && children != NULL && children[0] != 0 && !pg_has_next_wal_segment(d);
 }
 
 bool pg_is_local_wal_replayed(struct data_context *d)

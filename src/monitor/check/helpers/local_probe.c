@@ -12,9 +12,7 @@
  * The exit status is an `enum probe_exit_status`, and the first line of output describes the result. */
 #include "base/cleanup.h"
 #include "base/duration.h"
-#include "base/file.h"
 #include "base/parse.h"
-#include "base/path.h"
 #include "base/system/libsystemd.h"
 #include "base/system/proc.h"
 #include "base/text.h"
@@ -125,45 +123,30 @@ static enum probe_exit_status probe_load_average(long long percent_max, long lon
         return used > (double)percent_max ? PROBE_EXIT_THRESHOLD : PROBE_EXIT_OK;
 }
 
-/* Returns the state letter of a process from /proc/PID/stat. The letter follows the last ')', because the
- * process name may contain any character. */
-static char get_process_state(pid_t pid)
-{
-        char text[512];
-        const char *end;
-
-        if (file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) <= 0 ||
-            (end = strrchr(text, ')')) == NULL || end[1] != ' ')
-                return '?';
-        return end[2];
-}
-
-/* Returns nonzero if the process is `program`. Compares the kernel's process name (which is truncated to 15
+/* Returns true if the process is `program`. Compares the kernel's process name (which is truncated to 15
  * characters), and the program or script on the command line. */
-static int process_matches_program(pid_t pid, const char *program)
+static bool process_matches_program(pid_t pid, const char *program)
 {
-        char text[4096];
-        ssize_t n = file_read_head(PATH_FORMAT("/proc/%d/comm", pid), text, sizeof(text));
+        char name[32];
 
-        if (n > 0 && strcspn(text, "\n") < 15 && strlen(program) == strcspn(text, "\n") &&
-            strncmp(text, program, strcspn(text, "\n")) == 0)
-                return 1;
-        n = file_read_head(PATH_FORMAT("/proc/%d/cmdline", pid), text, sizeof(text));
-        if (n <= 0)
-                return 0;
-        if (strcmp(basename(text), program) == 0 || strcmp(text, program) == 0)
-                return 1;
+        if (proc_read_name(pid, name, sizeof(name)) && strlen(name) < 15 && strcmp(name, program) == 0)
+                return true;
+        auto_free char **arguments = proc_read_arguments(pid);
+        if (!arguments || !arguments[0])
+                return false;
+        const char *first = arguments[0], *second = arguments[1];
+        if (strcmp(basename(first), program) == 0 || strcmp(first, program) == 0)
+                return true;
         /* Also match command lines such as "python3 /usr/bin/service" and "nginx: master process ...". */
-        const char *second = text + strlen(text) + 1;
-        if (text_starts_with(text, program) && text[strlen(program)] == ':')
-                return 1;
-        return second < text + n && second[0] == '/' &&
+        if (text_starts_with(first, program) && first[strlen(program)] == ':')
+                return true;
+        return second && second[0] == '/' &&
                (strcmp(basename(second), program) == 0 || strcmp(second, program) == 0);
 }
 
 static enum probe_exit_status probe_process(const char *program, long long minimum)
 {
-        auto_closedir DIR *all = opendir("/proc");
+        auto_closedir DIR *all = proc_open_all();
         long long count = 0, dead = 0;
 
         if (all == NULL)
@@ -171,8 +154,8 @@ static enum probe_exit_status probe_process(const char *program, long long minim
         for (pid_t pid; (pid = proc_next_pid(all));) {
                 if (pid == getpid() || !process_matches_program(pid, program))
                         continue;
-                char state = get_process_state(pid);
-                if (state == 'Z' || state == 'X' || state == '?')
+                char state = proc_read_state(pid, NULL);
+                if (state == 'Z' || state == 'X' || state == 0)
                         dead++;
                 else
                         count++;

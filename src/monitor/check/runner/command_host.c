@@ -6,11 +6,10 @@
 #include "base/child/process.h"
 #include "base/child/sandbox.h"
 #include "base/cleanup.h"
-#include "base/file.h"
 #include "base/handle.h"
 #include "base/log.h"
-#include "base/path.h"
 #include "base/system/privilege.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -174,16 +173,12 @@ static void reap_or_kill_orphan(pid_t pid)
  * other orphan is killed. */
 static void reap_or_kill_orphans(uv_signal_t *handle, int signal)
 {
-        auto_fclose FILE *children =
-                file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", (int)getpid(), (int)getpid()));
-        int pid;
+        auto_free pid_t *children = proc_read_children(getpid());
 
-        if (children == NULL)
-                /* The kernel does not provide this file, so orphans cannot be listed. Those that remain in a
-                 * command's process group are still killed by on_command_exited(). */
-                return;
-        while (fscanf(children, "%d", &pid) == 1)
-                reap_or_kill_orphan(pid);
+        /* Some kernels cannot list children. Orphans that remain in a command's process group are still killed by
+         * on_command_exited(). */
+        for (const pid_t *child = children; child != NULL && *child != 0; child++)
+                reap_or_kill_orphan(*child);
 }
 
 /* --- Running a command --- */

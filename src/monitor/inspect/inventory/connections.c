@@ -3,8 +3,6 @@
 #include "monitor/inspect/inventory/inventory.h"
 
 #include "base/cleanup.h"
-#include "base/directory.h"
-#include "base/file.h"
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/proc.h"
@@ -86,22 +84,13 @@ static void read_sockets(struct sockets *all)
                                    on_unix_socket, all);
 }
 
-static const char *read_link(const char *path, char target[static PATH_MAX])
-{
-        ssize_t n = readlink(path, target, PATH_MAX - 1);
-
-        target[n > 0 ? n : 0] = '\0';
-        return target;
-}
-
 static bool has_socket(pid_t pid, const char *socket)
 {
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        auto_closedir DIR *files = proc_open_files(pid);
         int left = DESCRIPTORS_MAX;
-        char target[PATH_MAX];
 
-        for (const struct dirent *e; left-- > 0 && (e = directory_next(d));)
-                if (strcmp(read_link(PATH_FORMAT("/proc/%d/fd/%s", pid, e->d_name), target), socket) == 0)
+        for (struct proc_file f; left-- > 0 && proc_next_file(files, &f);)
+                if (strcmp(f.target, socket) == 0)
                         return true;
         return false;
 }
@@ -109,18 +98,15 @@ static bool has_socket(pid_t pid, const char *socket)
 /* Returns {socket, unit, directory} of the service that has the socket. The unit is "" if there is none. */
 static json_t *find_server(const char *socket)
 {
-        auto_closedir DIR *proc = opendir("/proc");
-        char cgroups[4096], directory[PATH_MAX];
+        auto_closedir DIR *proc = proc_open_all();
+        char cgroup[PATH_MAX], directory[PATH_MAX];
 
         for (pid_t pid; (pid = proc_next_pid(proc));) {
-                (void)file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), cgroups, sizeof(cgroups));
-                char *slice = strstr(cgroups, "/system.slice/"),
-                     *end = slice ? strstr(slice, ".service") : NULL;
-                if (!end || !has_socket(pid, socket))
+                if (!proc_read_service_cgroup(pid, cgroup) || !strstr(cgroup, "/system.slice/") ||
+                    !has_socket(pid, socket))
                         continue;
-                end[strlen(".service")] = '\0';
-                (void)read_link(PATH_FORMAT("/proc/%d/cwd", pid), directory);
-                return json_pack("{s:s, s:s, s:s}", "socket", socket, "unit", basename(slice), "directory",
+                (void)proc_read_working_directory(pid, directory);
+                return json_pack("{s:s, s:s, s:s}", "socket", socket, "unit", basename(cgroup), "directory",
                                  text_sanitize(directory));
         }
         return json_pack("{s:s}", "socket", socket);

@@ -3,11 +3,11 @@
 
 #include "base/cleanup.h"
 #include "base/clock.h"
-#include "base/directory.h"
 #include "base/file.h"
 #include "base/instant.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 
 #include <fcntl.h>
@@ -121,73 +121,59 @@ static void add_open_file(struct program *p, const char *path, bool is_output)
                 json_object_set_new(p->open_files, path, json_boolean(!is_output));
 }
 
-/* The mode of a link in /proc shows how the file is open. The file itself, which might hang, is not accessed. */
-static void read_descriptors(struct sample *s, const char *pid)
+static void read_descriptors(struct sample *s, pid_t pid)
 {
-        auto_closedir DIR *d = opendir(PATH_FORMAT("/proc/%s/fd", pid));
+        auto_closedir DIR *files = proc_open_files(pid);
         size_t end = s->descriptors + SAME_PROCESS_MAX;
-        char target[PATH_MAX];
-        struct stat link;
 
-        for (const struct dirent *e; s->descriptors < end && (e = directory_next(d)); s->descriptors++) {
-                ssize_t n = readlinkat(dirfd(d), e->d_name, target, sizeof(target) - 1);
-                target[n > 0 ? n : 0] = '\0';
-                if (text_starts_with(target, "socket:"))
-                        json_object_set_new(s->program->sockets, target, json_true());
-                else if (fstatat(dirfd(d), e->d_name, &link, AT_SYMLINK_NOFOLLOW) == 0 &&
-                         link.st_mode & S_IWUSR)
-                        add_open_file(s->program, target, TEXT_IS_ONE_OF(e->d_name, "1", "2"));
-        }
+        for (struct proc_file f; s->descriptors < end && proc_next_file(files, &f); s->descriptors++)
+                if (text_starts_with(f.target, "socket:"))
+                        json_object_set_new(s->program->sockets, f.target, json_true());
+                else if (proc_file_is_writable(files, f.fd))
+                        add_open_file(s->program, f.target, f.fd == STDOUT_FILENO || f.fd == STDERR_FILENO);
 }
 
-static void read_shared_mappings(struct program *p, const char *pid)
+static void read_shared_mappings(struct program *p, pid_t pid)
 {
-        auto_free char *maps = NULL;
+        auto_fclose FILE *mappings = proc_open_mappings(pid);
 
-        (void)file_read_all(PATH_FORMAT("/proc/%s/maps", pid), SIZE_MAX, &maps);
-        for (char *rest = maps, *line; (line = strsep(&rest, "\n"));)
-                if (strstr(line, " rw-s ") && strchr(line, '/'))
-                        add_open_file(p, strchr(line, '/'), false);
+        for (struct proc_mapping m; proc_next_mapping(mappings, &m);)
+                if (strcmp(m.permissions, "rw-s") == 0 && m.path[0])
+                        add_open_file(p, m.path, false);
 }
 
-static void read_start_time(struct program *p, const char *pid)
+static void read_start_time(struct program *p, pid_t pid)
 {
-        char text[1024];
+        int64_t ticks = (int64_t)proc_read_start_time(pid);
 
-        (void)file_read_head(PATH_FORMAT("/proc/%s/stat", pid), text, sizeof(text));
-        const char *field = strrchr(text, ')');
-        for (int number = 2; field && number < 22; number++) /* See proc_pid_stat(5). */
-                field = strchr(field + 1, ' ');
-        if (!field)
+        if (ticks == 0)
                 return;
-        int64_t age_ms =
-                clock_now_ms(CLOCK_BOOTTIME) - strtoll(field, NULL, 10) * 1000 / sysconf(_SC_CLK_TCK);
+        int64_t age_ms = clock_now_ms(CLOCK_BOOTTIME) - ticks * 1000 / sysconf(_SC_CLK_TCK);
         int64_t started = instant_wall_clock_us() - age_ms * 1000;
         if (!p->started_us || started < p->started_us)
                 p->started_us = started;
 }
 
 /* The counter includes the children that have ended. */
-static bool has_written(const char *pid)
+static bool has_written(pid_t pid)
 {
         char text[512];
 
-        return file_read_head(PATH_FORMAT("/proc/%s/io", pid), text, sizeof(text)) > 0 &&
+        return file_read_head(PATH_FORMAT("/proc/%d/io", pid), text, sizeof(text)) > 0 &&
                !strstr(text, "\nwrite_bytes: 0\n");
 }
 
-static void read_process(struct sample *s, const char *pid)
+static void read_process(struct sample *s, pid_t pid)
 {
-        char status[1024], uid[16];
+        char name[32];
+        uid_t user;
 
-        (void)file_read_head(PATH_FORMAT("/proc/%s/status", pid), status, sizeof(status));
-        const char *line = strstr(status, "\nUid:");
-        if (!line || sscanf(line, " Uid: %*s %15s", uid) != 1 ||
-            text_starts_with(status, "Name:\thaven-guard\n"))
+        if (!proc_read_user(pid, &user) || !proc_read_name(pid, name, sizeof(name)) ||
+            strcmp(name, "haven-guard") == 0)
                 return;
-        json_object_set_new(s->users, uid, json_true());
+        json_object_set_new(s->users, PATH_FORMAT("%u", user), json_true());
         read_start_time(s->program, pid);
-        if (!s->program->unit && !s->program->has_written && strcmp(uid, "0") == 0)
+        if (!s->program->unit && !s->program->has_written && user == 0)
                 s->program->has_written = has_written(pid);
         if (s->descriptors < DESCRIPTORS_MAX)
                 read_descriptors(s, pid);
@@ -201,7 +187,7 @@ static void read_process_list(struct sample *s, const char *path)
 
         (void)file_read_all(path, SIZE_MAX, &pids);
         for (char *rest = pids, *pid; s->processes < PROCESSES_MAX && (pid = strsep(&rest, "\n")) && pid[0];)
-                read_process(s, pid);
+                read_process(s, atoi(pid));
 }
 
 static void read_cgroup(struct sample *s, const char *cgroup)

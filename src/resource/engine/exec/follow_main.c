@@ -39,16 +39,12 @@ static bool is_descendant(pid_t pid)
 
 static bool find_session(pid_t pid, char directory[static PATH_MAX])
 {
-        char text[4096];
-        char *line = file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), text, sizeof(text)) > 0
-                             ? strstr(text, "0::/")
-                             : NULL;
+        struct proc_cgroups cgroups;
 
-        if (!line)
+        if (proc_read_cgroups(pid, &cgroups) != 0 || !cgroups.unified[0])
                 return false;
-        line[strcspn(line, "\n")] = '\0';
-        cgroup_tree_directory(line + 3, directory, PATH_MAX);
-        return fnmatch("/session-*.scope", strrchr(line, '/'), 0) == 0;
+        cgroup_tree_directory(cgroups.unified, directory, PATH_MAX);
+        return fnmatch("/session-*.scope", strrchr(cgroups.unified, '/'), 0) == 0;
 }
 
 static int move_process(pid_t pid, const char *cgroup)
@@ -61,7 +57,7 @@ static int move_process(pid_t pid, const char *cgroup)
  * `server` is watched too, because `haven detach` replaces the cgroup. */
 static pid_t start_placeholder(const char *session, const char *cgroup, pid_t server)
 {
-        unsigned long long started = liveness_process_start_time(server);
+        unsigned long long started = proc_read_start_time(server);
         pid_t pid = fork();
 
         if (pid > 0 && move_process(pid, session) != 0)
@@ -72,8 +68,7 @@ static pid_t start_placeholder(const char *session, const char *cgroup, pid_t se
         signal(SIGTERM, SIG_DFL);
         close(STDOUT_FILENO);
         close(STDERR_FILENO);
-        while (liveness_cgroup_is_populated(cgroup) ||
-               (started && liveness_process_start_time(server) == started))
+        while (liveness_cgroup_is_populated(cgroup) || (started && proc_read_start_time(server) == started))
                 sleep(PLACEHOLDER_POLL_S);
         _exit(0);
 }
@@ -114,7 +109,7 @@ static void reclaim_descendants(const char *cgroup)
                 ;
         bool may_remain = reaped == 0;
         for (int pass = 0; may_remain && pass < PASSES_MAX; pass++) {
-                auto_closedir DIR *proc = opendir("/proc");
+                auto_closedir DIR *proc = proc_open_all();
                 may_remain = false;
                 for (pid_t pid; (pid = proc_next_pid(proc));)
                         may_remain |= reclaim_process(&known, pid, cgroup);

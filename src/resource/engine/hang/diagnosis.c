@@ -4,8 +4,6 @@
 #include "base/array.h"
 #include "base/child/worker.h"
 #include "base/cleanup.h"
-#include "base/directory.h"
-#include "base/file.h"
 #include "base/path.h"
 #include "base/system/proc.h"
 
@@ -38,24 +36,15 @@ struct observation {
         bool is_incomplete; /* Some sockets have an unknown owner. */
 };
 
-/* Only version 2 and the named hierarchy of version 1 are certain to follow systemd's units. */
-static bool is_in_control_group(const char *memberships, const char *control_group)
+static bool is_in_control_group(const struct proc_cgroups *cgroups, const char *control_group)
 {
-        static const char *const hierarchies[] = {"0::", ":name=systemd:"};
-        size_t n = strlen(control_group);
-
-        for (size_t i = 0; n > 0 && i < sizeof(hierarchies) / sizeof(*hierarchies); i++) {
-                const char *line = strstr(memberships, hierarchies[i]);
-                const char *path = line ? line + strlen(hierarchies[i]) : "";
-                if (strncmp(path, control_group, n) == 0 && (path[n] == '/' || path[n] == '\n'))
-                        return true;
-        }
-        return false;
+        return strlen(control_group) > 1 && (path_is_within(cgroups->unified, control_group) ||
+                                    path_is_within(cgroups->legacy, control_group));
 }
 
 int program_processes_find(const struct program_processes *program, int count, pid_t pid, pid_t parent)
 {
-        char memberships[4096];
+        struct proc_cgroups cgroups;
 
         for (int depth = 0; parent > 1 && depth < ANCESTORS_MAX; depth++) {
                 for (int i = 0; i < count; i++)
@@ -64,16 +53,16 @@ int program_processes_find(const struct program_processes *program, int count, p
                 if (!proc_read_state(parent, &parent))
                         break;
         }
-        if (file_read_head(PATH_FORMAT("/proc/%d/cgroup", pid), memberships, sizeof(memberships)) > 0)
+        if (proc_read_cgroups(pid, &cgroups) == 0)
                 for (int i = 0; i < count; i++)
-                        if (is_in_control_group(memberships, program[i].control_group))
+                        if (is_in_control_group(&cgroups, program[i].control_group))
                                 return i;
         return HANG_NOBODY;
 }
 
 static void add_sockets(struct observation *o, pid_t pid, int program)
 {
-        auto_closedir DIR *descriptors = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        auto_closedir DIR *descriptors = proc_open_files(pid);
         uint32_t inode;
 
         while (proc_next_socket(descriptors, &inode) >= 0) {
@@ -102,7 +91,7 @@ static int find_socket_owner(const void *user, uint32_t inode)
 
 static void observe_processes(const struct hang_question *q, struct observation *o)
 {
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
 
         for (pid_t pid, parent; (pid = proc_next_pid(proc));) {
                 char state = proc_read_state(pid, &parent);

@@ -2,7 +2,6 @@
 #include "resource/engine/hang/survey.h"
 
 #include "base/cleanup.h"
-#include "base/directory.h"
 #include "base/file.h"
 #include "base/path.h"
 #include "base/system/proc.h"
@@ -30,7 +29,7 @@ struct listening_socket *survey_find_socket(const struct survey *s, uint32_t ino
 
 static void claim_sockets(struct survey *s, int program, pid_t pid, char state)
 {
-        auto_closedir DIR *descriptors = opendir(PATH_FORMAT("/proc/%d/fd", pid));
+        auto_closedir DIR *descriptors = proc_open_files(pid);
         uint32_t inode;
 
         for (int fd; (fd = proc_next_socket(descriptors, &inode)) >= 0;) {
@@ -49,8 +48,7 @@ static void examine_thread(struct program_activity *a, pid_t thread)
         unsigned long long operation = 0, timeout = 0;
         char text[256];
         long call = -1;
-        pid_t parent;
-        char state = proc_read_state(thread, &parent);
+        char state = proc_read_state(thread, NULL);
 
         if (state != 'S' ||
             file_read_head(PATH_FORMAT("/proc/%d/syscall", thread), text, sizeof(text)) <= 0 ||
@@ -66,23 +64,16 @@ static void examine_thread(struct program_activity *a, pid_t thread)
 
 static void examine_activity(struct program_activity *a, pid_t pid)
 {
-        auto_closedir DIR *threads = opendir(PATH_FORMAT("/proc/%d/task", pid));
-        unsigned long long time[4]; /* User and system time, of the process and of its former children. */
-        char text[1024];
-        const char *end = file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text)) > 0
-                                  ? strrchr(text, ')')
-                                  : NULL;
+        auto_closedir DIR *threads = proc_open_threads(pid);
 
-        if (end && sscanf(end, ") %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %llu %llu %llu %llu", &time[0],
-                          &time[1], &time[2], &time[3]) == 4)
-                a->cpu_ticks += time[0] + time[1] + time[2] + time[3];
+        a->cpu_ticks += proc_read_cpu_time(pid);
         for (pid_t thread; (thread = proc_next_pid(threads));)
                 examine_thread(a, thread);
 }
 
 void survey_examine_processes(struct survey *s)
 {
-        auto_closedir DIR *proc = opendir("/proc");
+        auto_closedir DIR *proc = proc_open_all();
 
         for (size_t i = 0; i < s->socket_count; i++) {
                 s->socket[i].is_resolved = proc != NULL;

@@ -13,6 +13,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/privilege.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "resource/engine/exec/cgroup.h"
 #include "resource/engine/exec/executable_check.h"
@@ -127,7 +128,7 @@ static int write_pid_file(const struct process_resource *p)
         const char *fresh = PATH_FORMAT("%s.new", p->pid_file);
         char text[PID_FILE_TEXT_SIZE];
 
-        snprintf(text, sizeof(text), "%d %llu\n", p->pid, liveness_process_start_time(p->pid));
+        snprintf(text, sizeof(text), "%d %llu\n", p->pid, proc_read_start_time(p->pid));
         int error = file_write_text(fresh, text, 0600);
         return !error && rename(fresh, p->pid_file) == -1 ? -errno : error;
 }
@@ -153,7 +154,7 @@ static int adopt_guard_from_pid_file(struct process_resource *p)
                 return errno == ESRCH || errno == EINVAL || errno == ENOENT ? 0 : -errno;
         /* Check the identity only after opening the pidfd, so that PID reuse cannot make the pidfd refer to
          * another process. */
-        if (liveness_process_start_time(pid) != ticks ||
+        if (proc_read_start_time(pid) != ticks ||
             (p->cgroup[0] && !resource_cgroup_contains(p->cgroup, pid))) {
                 close(fd);
                 return 0;
@@ -281,21 +282,18 @@ static bool has_pid_namespace(const struct process_resource *p)
  * include daemons that have detached. Returns false if permission to kill one of them is denied. */
 static bool kill_guard_children(const struct process_resource *p)
 {
+        auto_free pid_t *children = proc_read_children(p->pid);
         bool permitted = true;
-        int pid;
 
-        auto_fclose FILE *children =
-                file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", (int)p->pid, (int)p->pid));
-        if (!children)
+        /* Make sure that haven-guard still exists now that the list has been read. Otherwise its PID might have
+         * been reused, and the list would have the children of another process. */
+        if (!children || child_signal_process(p->guard, 0) != 0)
                 return true;
-        /* Make sure that haven-guard still exists now that the file is open. Otherwise its PID might have
-         * been reused, and the file would list the children of another process. */
-        if (child_signal_process(p->guard, 0) == 0)
-                while (fscanf(children, "%d", &pid) == 1 && pid > 1) {
-                        kill(-pid, SIGKILL);
-                        if (kill(pid, SIGKILL) == -1 && errno == EPERM)
-                                permitted = false;
-                }
+        for (const pid_t *child = children; *child; child++) {
+                kill(-*child, SIGKILL);
+                if (kill(*child, SIGKILL) == -1 && errno == EPERM)
+                        permitted = false;
+        }
         return permitted;
 }
 
@@ -576,7 +574,7 @@ static int signal_by_name(const char *name)
 /* Returns true if the process might still be initializing, because it is younger than the start timeout. */
 static bool may_be_initializing(const struct process_resource *p)
 {
-        int64_t began = (int64_t)liveness_process_start_time(p->pid) * 1000000 / sysconf(_SC_CLK_TCK);
+        int64_t began = (int64_t)proc_read_start_time(p->pid) * 1000000 / sysconf(_SC_CLK_TCK);
 
         return span_between((instant){began}, instant_now()).us < p->r.config.start_timeout.us;
 }

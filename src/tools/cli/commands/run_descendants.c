@@ -3,13 +3,10 @@
 
 #include "base/array.h"
 #include "base/cleanup.h"
-#include "base/file.h"
-#include "base/path.h"
 #include "base/system/proc.h"
 #include "base/text.h"
 
 #include <dirent.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -38,14 +35,13 @@ static bool is_preexisting_child(const struct run_child *c, pid_t pid)
  * already had before it started the command. */
 static void list_children(const struct run_child *c, pid_t parent, struct pid_list *list)
 {
-        auto_closedir DIR *threads = opendir(PATH_FORMAT("/proc/%d/task", parent));
+        auto_closedir DIR *threads = proc_open_threads(parent);
 
-        for (pid_t thread, pid; (thread = proc_next_pid(threads));) {
-                auto_fclose FILE *children =
-                        file_open_stream(PATH_FORMAT("/proc/%d/task/%d/children", parent, thread));
-                while (children && fscanf(children, "%d", &pid) == 1)
-                        if (!is_preexisting_child(c, pid))
-                                append_pid(list, pid);
+        for (pid_t thread; (thread = proc_next_pid(threads));) {
+                auto_free pid_t *children = proc_read_children(thread);
+                for (const pid_t *child = children; child && *child; child++)
+                        if (!is_preexisting_child(c, *child))
+                                append_pid(list, *child);
         }
 }
 

@@ -7,6 +7,7 @@
 #include "base/path.h"
 #include "base/system/cgroup_tree.h"
 #include "base/system/liveness.h"
+#include "base/system/proc.h"
 #include "base/text.h"
 #include "state/paths.h"
 #include "tools/cli/tools.h"
@@ -317,17 +318,17 @@ static json_t *choose_units(struct proposal *p, const json_t *running, const jso
 /* A server that haven can replicate works in its data directory. */
 static bool add_database(struct proposal *p, const char *unit)
 {
-        const char *pid = json_get_string(json_object_get(p->units, unit), "MainPID");
-        char program[PATH_MAX] = "", data[PATH_MAX];
+        pid_t pid = atoi(json_get_string(json_object_get(p->units, unit), "MainPID"));
+        char program[PATH_MAX], data[PATH_MAX];
 
-        (void)!readlink(PATH_FORMAT("/proc/%s/exe", pid), program, sizeof(program) - 1);
+        (void)proc_read_program(pid, program);
         const char *name =
                 strsep(&(char *){basename(program)}, " "); /* After an upgrade, "(deleted)" follows. */
         const char *type = strcmp(name, "postgres") == 0   ? "postgresql"
                            : strcmp(name, "mariadbd") == 0 ? "mariadb"
                            : strcmp(name, "mysqld") == 0   ? "mysql"
                                                            : NULL;
-        return type && realpath(PATH_FORMAT("/proc/%s/cwd", pid), data) &&
+        return type && realpath(PATH_FORMAT("/proc/%d/cwd", pid), data) &&
                json_object_set_new(p->databases, unit, json_pack("{s:s, s:s}", "type", type, "data", data)) ==
                        0;
 }

@@ -1,5 +1,5 @@
-/* Searches /proc for the users of a directory (users.h). */
-#include "storage/volume/users.h"
+/* Searches /proc for the users of a directory (directory_users.h). */
+#include "base/system/directory_users.h"
 
 #include "base/cleanup.h"
 #include "base/directory.h"
@@ -7,15 +7,15 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/mount_table.h"
-#include "base/text.h"
-#include "storage/volume/volume.h"
+#include "base/system/proc.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define TABLE_SIZE_MAX (16 * MIB)
+#define TABLE_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
 /* The name is compared first, because other files might hang. In a container, the same name is another file. */
 static bool leads_into(int at, const char *link, const char *directory, bool must_be_writable)
@@ -40,16 +40,6 @@ static bool has_link_into(pid_t pid, const char *kind, const char *directory, bo
                 if (leads_into(dirfd(links), e->d_name, directory, must_be_writable))
                         return true;
         return false;
-}
-
-static bool has_terminal(pid_t pid)
-{
-        char text[256];
-        int terminal;
-
-        (void)file_read_head(PATH_FORMAT("/proc/%d/stat", pid), text, sizeof(text));
-        const char *rest = strrchr(text, ')');
-        return rest && sscanf(rest, ") %*c %*d %*d %*d %d", &terminal) == 1 && terminal != 0;
 }
 
 /* The table names the source of a bind mount relative to its file system, so the last two components are compared. */
@@ -77,15 +67,17 @@ static bool might_map(pid_t pid, const char *directory)
 /* Returns false for a kernel thread, and for a process that has exited. */
 static bool has_program(pid_t pid)
 {
-        return readlink(PATH_FORMAT("/proc/%d/exe", pid), &(char){0}, 1) != -1 || errno != ENOENT;
+        char path[PATH_MAX];
+
+        return proc_read_program(pid, path) || errno != ENOENT;
 }
 
-bool users_include(pid_t pid, const char *directory, enum directory_use use)
+bool directory_users_include(pid_t pid, const char *directory, enum directory_use use)
 {
         if (!has_program(pid))
                 return false;
         if (leads_into(AT_FDCWD, PATH_FORMAT("/proc/%d/cwd", pid), directory, false) &&
-            (use == USE_ANY || !has_terminal(pid)))
+            (use == USE_ANY || !proc_has_terminal(pid)))
                 return true;
         return has_link_into(pid, "fd", directory, use != USE_ANY) ||
                (use != USE_WRITING && might_map(pid, directory) &&
@@ -93,26 +85,14 @@ bool users_include(pid_t pid, const char *directory, enum directory_use use)
                (use == USE_WRITING_INDIRECTLY && has_bind_mount(pid, directory));
 }
 
-size_t users_find(const char *directory, enum directory_use use, pid_t ret_pid[static USERS_MAX])
+ssize_t directory_users_find(const char *directory, enum directory_use use,
+                             pid_t ret_pid[static DIRECTORY_USERS_MAX])
 {
-        auto_closedir DIR *all = opendir("/proc");
-        size_t count = 0;
-        uint32_t pid;
+        auto_closedir DIR *all = proc_open_all();
+        ssize_t count = 0;
 
-        volume_require(all != NULL, "read /proc");
-        for (const struct dirent *e; count < USERS_MAX && (e = directory_next(all));)
-                if (number_parse_u32(e->d_name, &pid) && (pid_t)pid != getpid() &&
-                    users_include((pid_t)pid, directory, use))
-                        ret_pid[count++] = (pid_t)pid;
-        return count;
-}
-
-const char *users_describe(pid_t pid)
-{
-        static char text[64];
-        char name[32];
-
-        (void)file_read_line(PATH_FORMAT("/proc/%d/comm", pid), name, sizeof(name));
-        text_format(text, sizeof(text), "%s (pid %d)", name, pid);
-        return text;
+        for (pid_t pid; count < DIRECTORY_USERS_MAX && (pid = proc_next_pid(all));)
+                if (pid != getpid() && directory_users_include(pid, directory, use))
+                        ret_pid[count++] = pid;
+        return all ? count : -1;
 }

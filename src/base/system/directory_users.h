@@ -11,10 +11,9 @@ enum directory_use {
         USE_WRITING_INDIRECTLY,
 };
 
-#define USERS_MAX 1024
+#define DIRECTORY_USERS_MAX 1024
 
-bool users_include(pid_t pid, const char *directory, enum directory_use use);
-/* Returns the number of processes, which never include the caller. */
-size_t users_find(const char *directory, enum directory_use use, pid_t ret_pid[static USERS_MAX]);
-/* Returns a text such as "redis-server (pid 812)", which is valid until the next call. */
-const char *users_describe(pid_t pid);
+bool directory_users_include(pid_t pid, const char *directory, enum directory_use use);
+/* Returns the number of processes, which never include the caller, or -1 with errno set. */
+ssize_t directory_users_find(const char *directory, enum directory_use use,
+                             pid_t ret_pid[static DIRECTORY_USERS_MAX]);
