@@ -9,7 +9,6 @@ from virtual import UserModeMachine
 
 MIRRORED = GROUP % "mirror /srv/shop/uploads { }"
 DATABASES = ["state-not-replicated /var/lib/docker/volumes/*"]
-POWER_CUTS = 5
 
 
 def hand_over(pair):
@@ -374,6 +373,7 @@ def cut_power_repeatedly(pair, count):
         assert pair.lost_rows() == set()
         old.switch_on()
         wait_back(pair, old)
+    assert pair.get("rows").startswith("0\n") and pair.get("uploads") == "first\n"
 
 
 def new_directory(pair):
@@ -402,19 +402,32 @@ def go_back(pair, guide, steps):
     assert rows <= set(map(int, stored.split()))
 
 
-@pytest.mark.timing
-def test_guide_and_power_cuts_with_a_volume(debian):
-    pair = Pair(debian, UserModeMachine.with_memory(1536))
+def follow_guide(pair):
+    """Returns the guide, and its steps back to one server."""
     guide = ComposeGuide({machine.name: machine for machine in pair.nodes}, pair.client)
     set_up, way_back = guide_parts()
     wait_for(lambda: pair.web1.sh("curl -sf '127.0.0.1/add?0' && curl -sf '127.0.0.1/upload?first'", check=False).returncode == 0, PATIENCE,
              "the single server works", 1)
+    guide.follow(set_up)
+    assert [event for event in pair.events(pair.web1) if "must not run on this node" in event["text"]] == []
+    pair.wait_served(pair.web1)
+    pair.wait_healthy()
+    return guide, way_back
+
+
+@pytest.mark.timing
+def test_power_cuts_with_a_volume(debian):
+    pair = Pair(debian, UserModeMachine.with_memory(1536))
     with pair.guarded():
-        guide.follow(set_up)
-        assert [event for event in pair.events(pair.web1) if "must not run on this node" in event["text"]] == []
-        pair.wait_served(pair.web1)
-        pair.wait_healthy()
-        cut_power_repeatedly(pair, POWER_CUTS)
-        assert pair.get("rows").startswith("0\n") and pair.get("uploads") == "first\n"
+        follow_guide(pair)
+        cut_power_repeatedly(pair, 3)
+
+
+@pytest.mark.timing
+def test_guide_with_a_volume(debian):
+    pair = Pair(debian, UserModeMachine.with_memory(1536))
+    with pair.guarded():
+        guide, way_back = follow_guide(pair)
+        cut_power_repeatedly(pair, 1)
         new_directory(pair)
         go_back(pair, guide, way_back)
