@@ -65,14 +65,16 @@ check: deps-check ## Run the unit tests and the simulator, without root and with
 test: deps-test ## Run linters, unit tests, simulator, sanitizers and a failover of each feature (as root)
 	tests/all
 
-test-full: deps-test-full ## Run all tests that have no result for the present source, or for COMMIT (as root)
-	tests/all --full $(if $(COMMIT),--commit $(COMMIT))
+SELECTION = $(if $(PART),--part $(PART)) $(if $(COMMIT),--commit $(COMMIT))
 
-test-status: ## List the cases of 'make test-full' that have failed or must still run
-	@tests/all --full --status $(if $(COMMIT),--commit $(COMMIT))
+test-full: deps-test-full ## Run PART, or all parts that HEAD or COMMIT has not passed (as root)
+	tests/all --full $(SELECTION)
 
-test-platforms: deps-test-full ## Test the last commit on fresh Debian roots and other architectures (as root)
-	tests/all --platforms
+test-platforms: deps-test-full ## The same for the parts on fresh Debian roots and other architectures (as root)
+	tests/all --platforms $(SELECTION)
+
+test-status: ## List the parts with their results for HEAD or COMMIT
+	@tests/all --status $(if $(COMMIT),--commit $(COMMIT))
 
 test-unit: with-tests ## Run the unit tests and all seeds of the simulator
 	tests/reachable meson test -C $(BUILD)

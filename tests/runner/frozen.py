@@ -1,10 +1,10 @@
-"""Runs the tests of one commit in a checkout of its own, so that work on the tree does not outdate their results."""
-import collections
+"""Runs the tests of one commit in a checkout of its own, so that work on the tree can continue."""
 import fcntl
 import os
 import subprocess
 
 DIRECTORY = "build/commits"
+WORK_TREE = "../../.."  # seen from a checkout
 
 
 def git(*words):
@@ -27,8 +27,8 @@ def is_checkout_of(commit):
 
 def check_out(commit):
     """Returns the directory. Its tracked files are restored, and its builds and results are kept."""
-    if not git("ls-tree", commit, "tests/runner/frozen.py"):
-        raise LookupError("the test runner of commit %s has no option --commit" % commit[:8])
+    if not git("ls-tree", commit, "tests/parts.txt"):
+        raise LookupError("the tests of commit %s have no parts; check it out, and run its own tests/all" % commit[:8])
     path = os.path.abspath(os.path.join(DIRECTORY, commit[:12]))
     os.makedirs(DIRECTORY, exist_ok=True)
     # Git fails instead of waiting if another run is preparing the same checkout.
@@ -39,13 +39,3 @@ def check_out(commit):
         git("-C", path, "checkout", "--quiet", "--force", "--detach", commit)
         git("-C", path, "clean", "--quiet", "--force", "-d")
     return path
-
-
-def report(commit, results, selected, is_whole):
-    """The lines that say where the time went, and how many of the selected cases have passed."""
-    seconds = collections.Counter()
-    for name in selected.keys() & results.latest.keys():
-        seconds["/".join(name.partition("::")[0].split("/")[:-1][:2]) or "linters"] += results.latest[name].get("seconds", 0)
-    passed = sum(results.state(name, key) == "passed" for name, key in selected.items())
-    return ["minutes of the cases, which overlap: " + ", ".join("%s %.0f" % (part, sum_ / 60) for part, sum_ in seconds.most_common(12)),
-            "%s: %d of %d %s passed" % (commit[:8], passed, len(selected), "cases" if is_whole else "selected cases")]

@@ -24,7 +24,7 @@ class Job:
     name: str
     command: list
     kind: str = COMPUTING
-    keys: dict = None  # by case; the default is one case with the job's name, which is never current
+    cases: list = None  # the default is one case with the job's name
     needs: tuple = ()  # names of jobs that must end first
     env: dict = dataclasses.field(default_factory=dict)
     cwd: str = None
@@ -34,7 +34,7 @@ class Job:
     prefix: str = ""  # for a batch of pytest: the part of a case's name before pytest's node ID
 
     def __post_init__(self):
-        self.keys = self.keys or {self.name: None}
+        self.cases = self.cases or [self.name]
         self.process = self.log = self.began = self.stopped = self.pressure = None
         self.is_idle = False
 
@@ -43,7 +43,7 @@ class Job:
         self.log, self.began, self.pressure = base + ".log", time.monotonic(), sharing.Pressure()
         command = ["env", "--", *self.command]  # reports a missing program like any other failure
         if self.prefix:
-            batch = {"prefix": self.prefix, "keys": self.keys, "results": results_path, "log": self.log}
+            batch = {"prefix": self.prefix, "cases": self.cases, "results": results_path, "log": self.log}
             pathlib.Path(base + ".json").write_text(json.dumps(batch), encoding="utf-8")
             command.append("--batch=%s.json" % base)
         with open(self.log, "wb") as log:
@@ -94,5 +94,5 @@ class Job:
         elif self.prefix:
             result = {"failed": 1, "reason": "pytest exited with status %d without a result for this case" % status}
         for name in names:
-            append(results_path, name, None if self.prefix else self.keys[name], log=self.log, pressure=self.pressure.percent(),
-                   seconds=round((time.monotonic() - self.began) / len(self.keys), 1), cpu=round(cpu / len(self.keys), 1), **result)
+            append(results_path, name, log=self.log, pressure=self.pressure.percent(),
+                   seconds=round((time.monotonic() - self.began) / len(self.cases), 1), cpu=round(cpu / len(self.cases), 1), **result)

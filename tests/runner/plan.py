@@ -9,8 +9,8 @@ import tempfile
 
 from . import builds
 from .builds import CLANG, PLAIN
+from .imports import source_with_helpers
 from .jobs import COMPUTING, TIMING, WAITING, Job
-from .keys import digest
 from .results import EXIT_SKIPPED, read_list
 from .scheduler import CORES
 
@@ -34,8 +34,7 @@ UNMODIFIED = ["fresh/test_unmodified.py", "fresh/test_databases.py", "fresh/test
 SHOP = ["fresh/test_year.py", "fresh/test_previous_release.py"]
 WEIGHTS = {"guest": 4, "lab/explore": 3, "fresh": 6}
 PLUGIN = ["-p", "runner.plugin"]
-BATCH_SECONDS, UNKNOWN_SECONDS = 300, 35
-URGENCY = ["failed", "new", "outdated", "passed"]
+BATCH_CASES = 8
 
 
 def matches(name, selection):
@@ -64,9 +63,12 @@ def collect(suite):
 class Plan:
     """`jobs` has all cases of the mode, and `builds` the jobs that they may need."""
 
-    def __init__(self, mode, keys):
-        self.keys, self.is_full, self.jobs, self.builds = keys, mode == "full", [], []
+    def __init__(self, mode):
+        self.is_full, self.jobs, self.builds = mode == "full", [], []
         {"check": self.add_check, "quick": self.add_quick, "full": self.add_full, "platforms": self.add_platforms}[mode]()
+
+    def cases(self):
+        return [case for job in self.jobs for case in job.cases]
 
     def add_check(self):
         self.add_meson(PLAIN, lambda suites: "full" not in suites)
@@ -99,8 +101,7 @@ class Plan:
         self.add_pytest("cross/", [cross], HAVEN_DEBIAN="trixie")
         self.add_pytest("", ["fresh"], [*INSTALLATION, *UNMODIFIED, *SHOP, *debian_12, cross])
         self.add_generated_sources(PLAIN)
-        self.jobs.append(Job("old-glibc", ["tests/old-glibc", PLAIN], keys={"old-glibc": self.keys.of_tree()}, needs=("build-generated",),
-                             weight=CORES))
+        self.jobs.append(Job("old-glibc", ["tests/old-glibc", PLAIN], needs=("build-generated",), weight=CORES))
 
     def add_generated_sources(self, build):
         self.builds.append(builds.ninja("build-generated", build, builds.generated_sources(build)))
@@ -108,13 +109,11 @@ class Plan:
     def add_linters(self, *options):
         self.builds.append(builds.ninja("build-fuzzers", CLANG, builds.targets(CLANG, below=("tests/fuzz/",))))
         self.add_generated_sources(CLANG)
-        key = self.keys.of_tree()
         self.jobs += [
-            Job("format", ["tests/format"], keys={"format": key}),
-            Job("lint", ["tests/lint", CLANG, *options], keys={"lint": key}, needs=("build-generated",), weight=CORES),
+            Job("format", ["tests/format"]),
+            Job("lint", ["tests/lint", CLANG, *options], needs=("build-generated",), weight=CORES),
             # The fuzzers run for a fixed time, so they would try few inputs at idle priority.
-            Job("fuzz", ["tests/fuzz/run", CLANG, os.environ.get("FUZZ_SECONDS", "2"), "1"], WAITING, {"fuzz": self.keys.of_unit_tests()},
-                needs=("build-fuzzers",), weight=4)]
+            Job("fuzz", ["tests/fuzz/run", CLANG, os.environ.get("FUZZ_SECONDS", "2"), "1"], WAITING, needs=("build-fuzzers",), weight=4)]
 
     def add_meson(self, build, is_wanted):
         variant, builder = ("sanitized/", "build-clang-") if build == CLANG else ("", "build-")
@@ -128,8 +127,7 @@ class Plan:
             name = "%s%s/%s" % (variant, part, test["name"].removeprefix("sim-"))
             self.jobs.append(Job(
                 name, [os.path.abspath("tests/reachable"), *test["cmd"]],
-                COMPUTING if part == "sim" else WAITING if test["is_parallel"] else TIMING,
-                {name: self.keys.of_simulator() if part == "sim" else self.keys.of_unit_tests()}, needs=(builder + part,),
+                COMPUTING if part == "sim" else WAITING if test["is_parallel"] else TIMING, needs=(builder + part,),
                 env={"MALLOC_PERTURB_": "165", "PYTEST_ADDOPTS": "-rfEs", **test["env"]}, cwd=test["workdir"] or build,
                 timeout=10 * test["timeout"]))
         self.builds += [builds.ninja(builder + part, build, builds.targets(build, tests[part])) for part in tests]
@@ -140,7 +138,7 @@ class Plan:
             if cases is None:
                 self.jobs.append(Job(variant + suite, ["tests/%s/run" % suite]))  # reports the reason for the skip
                 continue
-            groups = collections.defaultdict(dict)
+            groups = collections.defaultdict(dict)  # An inner dict is an ordered set.
             for start in (name for name in selection if matches(name, [suite])):
                 # An entry that names no case becomes one, which fails.
                 for case in [case for case in cases if matches(case, [start])] or [start]:
@@ -149,50 +147,34 @@ class Plan:
                         path = suite if suite == "fresh" and not self.is_full else case.partition("::")[0]
                         # In two guests on a busy machine, the shell scripts of heartbeat miss their deadlines.
                         is_timing = cases.get(case) or (self.is_full and path == "guest/test_moving.py")
-                        groups[path, TIMING if is_timing else WAITING][variant + case] = self.key(case, env)
-            for (path, kind), keys in groups.items():
-                job = Job(variant + path, ["tests/%s/run" % suite, *PLUGIN, "tests/" + path], kind, keys, needs, lab_environment() | env,
-                          timeout=4 * 3600 if suite == "fresh" else 3000, prefix=variant + suite + "/", is_heavy=suite != "lab",
-                          weight=next((weight for start, weight in WEIGHTS.items() if matches(path, [start])), 1))
+                        groups[path, TIMING if is_timing else WAITING][variant + case] = None
+            for (path, kind), names in groups.items():
+                job = Job(variant + path, ["tests/%s/run" % suite, *PLUGIN, "tests/" + path], kind, list(names), needs,
+                          lab_environment() | env, timeout=4 * 3600 if suite == "fresh" else 3000, prefix=variant + suite + "/",
+                          is_heavy=suite != "lab", weight=next((weight for start, weight in WEIGHTS.items() if matches(path, [start])), 1))
                 self.jobs.append(job)
                 if self.is_full and suite != "fresh":
                     self.add_needs(job, "tests/" + path)
 
-    def key(self, case, env):
-        if case.startswith("fresh/"):  # these tests clone the last commit
-            return digest(self.keys.of_tree(), subprocess.getoutput("git rev-parse HEAD^{tree}"))
-        return digest(self.keys.of_lab_case("tests/" + case), sorted(env))
-
     def add_needs(self, job, path):
         """Only the files that name a unit test or the variable of a release wait for its build."""
-        texts = [self.keys.texts[file] for file in self.keys.imports(path) if file == path or "/test_" not in file]
-        if any("tests/unit/" in text for text in texts):
+        text = source_with_helpers(path)
+        if "tests/unit/" in text:
             job.needs += ("build-unit",)
-            job.keys = {name: digest(key, self.keys.of_unit_tests()) for name, key in job.keys.items()}
         for variable in builds.RELEASES:
-            if variable not in os.environ and any(variable in text for text in texts):
+            if variable not in os.environ and variable in text:
                 build, job.env[variable] = builds.release(variable)
                 job.needs += (build.name,)
-                job.keys = {name: digest(key, self.keys.of_file("tests/earlier-release")) for name, key in job.keys.items()}
                 if all(other.name != build.name for other in self.builds):
                     self.builds.append(build)
 
 
-def arrange(jobs, names, results):
+def arrange(jobs, names):
     """The jobs for the cases `names`, in the order in which they should start. Long files are split into batches."""
-    def seconds(name):
-        return results.latest.get(name, {}).get("seconds") or UNKNOWN_SECONDS
-
-    ranked = []
+    batches = []
     for job in jobs:
-        is_divisible = not job.prefix.endswith("fresh/")
-        batches = collections.defaultdict(lambda: [{}])
-        for name in filter(names.__contains__, job.keys):
-            same = batches[URGENCY.index(results.state(name, job.keys[name])) if is_divisible else 0]
-            if is_divisible and same[-1] and sum(map(seconds, [*same[-1], name])) > BATCH_SECONDS:
-                same.append({})
-            same[-1][name] = job.keys[name]
-        # Few heavy jobs run at once, so they begin early. So does a job that has waited for a build.
-        ranked += [((urgency, not job.is_heavy, not job.needs, -job.weight * sum(map(seconds, keys))), dataclasses.replace(job, keys=keys))
-                   for urgency, same in batches.items() for keys in same]
-    return [job for _, job in sorted(ranked, key=lambda pair: pair[0])]
+        cases = [case for case in job.cases if case in names]
+        size = len(job.cases) if job.prefix.endswith("fresh/") else BATCH_CASES
+        batches += [dataclasses.replace(job, cases=cases[start:start + size]) for start in range(0, len(cases), size)]
+    # Few heavy jobs run at once, so they begin early. So does a job that has waited for a build.
+    return sorted(batches, key=lambda job: (not job.is_heavy, not job.needs, -job.weight * len(job.cases)))

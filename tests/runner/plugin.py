@@ -39,17 +39,17 @@ class Listing:
 
 
 class Batch:
-    def __init__(self, prefix, keys, results, log):
-        self.prefix, self.keys, self.results, self.log = prefix, keys, results, log
+    def __init__(self, prefix, cases, results, log):
+        self.prefix, self.cases, self.results, self.log = prefix, cases, results, log
         self.reports, self.failures = [], 0
         self.began, self.cpu, self.pressure = time.monotonic(), 0, sharing.Pressure()
 
     @pytest.hookimpl(trylast=True)
     def pytest_collection_modifyitems(self, items):
-        items[:] = [item for item in items if self.prefix + item.nodeid in self.keys]
+        items[:] = [item for item in items if self.prefix + item.nodeid in self.cases]
 
     def pytest_collectreport(self, report):
-        if self.prefix + report.nodeid in self.keys and not report.passed:
+        if self.prefix + report.nodeid in self.cases and not report.passed:
             self.reports.append(report)
             self.pytest_runtest_logfinish(report.nodeid)
 
@@ -64,7 +64,7 @@ class Batch:
             skips = [report.longrepr[2].removeprefix("Skipped: ") for report in self.reports if report.skipped][:1]
             result = {"passed": int(not skips), "skips": skips, "log": self.log}
         name, ended, cpu = self.prefix + nodeid, time.monotonic(), sum(os.times()[:4])
-        append(self.results, name, self.keys[name], seconds=round(ended - self.began, 1), cpu=round(cpu - self.cpu, 1),
+        append(self.results, name, seconds=round(ended - self.began, 1), cpu=round(cpu - self.cpu, 1),
                pressure=self.pressure.percent(), **result)
         self.reports, self.began, self.cpu, self.pressure = [], ended, cpu, sharing.Pressure()
 

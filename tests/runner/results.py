@@ -1,4 +1,4 @@
-"""The record of results: a file to which each case appends a line of JSON when it ends."""
+"""The results of one run: a file to which each case appends a line of JSON when it ends."""
 import collections
 import fnmatch
 import json
@@ -18,9 +18,9 @@ def read_list(path):
         return [line for line in f.read().splitlines() if line and not line.startswith("#")]
 
 
-def append(path, name, key, passed=0, failed=0, skips=(), reason="", **details):
-    """One write, because several processes append. The leading newline ends a line that a crash has left incomplete."""
-    result = {"name": name, "key": key, "passed": passed, "failed": failed, "skips": list(skips), "reason": reason[:300], **details}
+def append(path, name, passed=0, failed=0, skips=(), reason="", **details):
+    """One write, because several processes append. The leading newline ends a line that a killed process has left incomplete."""
+    result = {"name": name, "passed": passed, "failed": failed, "skips": list(skips), "reason": reason[:300], **details}
     with open(path, "ab", buffering=0) as f:
         f.write(("\n%s\n" % json.dumps(result)).encode())
 
@@ -48,7 +48,7 @@ class Results:
 
     def __init__(self, path, allowed_skips=("*",)):
         self.path, self.allowed_skips = os.path.abspath(path), allowed_skips
-        self.latest, self.failures, self.offset = {}, set(), 0
+        self.latest, self.offset = {}, 0
         self.read_new()
 
     def read_new(self):
@@ -65,26 +65,15 @@ class Results:
                 continue
             new.append(result)
             self.latest[result["name"]] = result
-            if result["failed"]:
-                self.failures.add((result["name"], result["key"]))
         return new
 
     def judge_skips(self, result):
-        """A result without a key is never final: the next run tries again."""
         unlisted = [skip for skip in result["skips"]
                     if not any(fnmatch.fnmatchcase("%s: %s" % (result["name"], skip), pattern) for pattern in self.allowed_skips)]
         if unlisted and not result["failed"]:
-            result.update(failed=len(unlisted), key=None, skips=[skip for skip in result["skips"] if skip not in unlisted],
+            result.update(failed=len(unlisted), skips=[skip for skip in result["skips"] if skip not in unlisted],
                           reason="skipped, but not listed in tests/skips.txt: " + ", ".join(unlisted))
         return result
-
-    def is_current(self, name, key):
-        return name in self.latest and self.latest[name]["key"] == key
-
-    def state(self, name, key):
-        if name not in self.latest:
-            return "new"
-        return "failed" if self.latest[name]["failed"] else "passed" if self.is_current(name, key) else "outdated"
 
     def totals(self, names, errors=0):
         rows = [self.latest[name] for name in names]

@@ -52,7 +52,7 @@ class Load:
 class Scheduler:
     def __init__(self, results, logs):
         self.results, self.logs, self.load = results, logs, Load()
-        self.queue, self.running, self.ended = [], [], set()  # jobs, jobs, names of cases
+        self.queue, self.running = [], []
         self.started = 0
         self.began = self.reported = time.monotonic()
 
@@ -78,18 +78,18 @@ class Scheduler:
     def print(self, text):
         print("%3d:%02d %s" % (*divmod(time.monotonic() - self.began, 60), text), flush=True)
 
+    def open_cases(self, job):
+        return [case for case in job.cases if case not in self.results.latest]
+
     def print_progress(self):
         if time.monotonic() > self.reported + 60:
             self.reported = time.monotonic()
-            left = sum(len(job.keys.keys() - self.ended) for job in self.queue + self.running)
+            left = sum(len(self.open_cases(job)) for job in self.queue + self.running)
             self.print("%s; %d cases left, %d jobs running, load %.0f%%" % (
-                self.results.totals(self.ended), left, len(self.running), 100 * self.load.share(30)))
+                self.results.totals(self.results.latest), left, len(self.running), 100 * self.load.share(30)))
 
     def read_results(self):
         for result in self.results.read_new():
-            if not result["log"].startswith(self.logs):  # from another run at the same time
-                continue
-            self.ended.add(result["name"])
             if result["failed"]:
                 self.print("FAILED %s, %s\n           %s\n           %s" % (
                     result["name"], sharing.describe_pressure(result.get("pressure")), result["reason"], result["log"]))
@@ -103,7 +103,7 @@ class Scheduler:
             if cpu is not None:
                 self.running.remove(job)
                 self.read_results()
-                job.record(self.results.path, job.keys.keys() - self.ended, cpu)
+                job.record(self.results.path, self.open_cases(job), cpu)
         self.read_results()
 
     def has_room(self, kind):
@@ -126,7 +126,7 @@ class Scheduler:
     def admit(self):
         for kind in filter(self.has_room, (WAITING, COMPUTING, TIMING)):
             for job in self.queue:
-                if job.kind == kind and self.ended.issuperset(job.needs) and self.fits_beside_heavy_jobs(job):
+                if job.kind == kind and self.results.latest.keys() >= set(job.needs) and self.fits_beside_heavy_jobs(job):
                     self.start(job)
                     break
         for job in self.running:
@@ -137,8 +137,8 @@ class Scheduler:
         for need in map(self.results.latest.get, job.needs):
             if not need["passed"]:
                 result = {"failed": 1, "reason": "not run, because %(name)s failed" % need} if need["failed"] else {"skips": need["skips"]}
-                for name in job.keys:
-                    append(self.results.path, name, None, log=need["log"], seconds=0, cpu=0, **result)
+                for name in job.cases:
+                    append(self.results.path, name, log=need["log"], seconds=0, cpu=0, **result)
                 return
         self.started += 1
         job.start(self.results.path, "%s%04d-" % (self.logs, self.started))
