@@ -30,7 +30,6 @@ UPGRADE = "NEEDRESTART_MODE=a apt-get install -y {package}"
 COMMANDS = [*("systemctl %s {unit}" % verb for verb in ("start", "reload", "restart", "try-restart", "reload-or-restart", "stop")),
             *("service {umbrella} " + verb for verb in ("status", "start", "reload", "force-reload", "restart", "stop")),
             UPGRADE]
-EXTRA_GAP_MAX = 1.0
 Outcome = collections.namedtuple("Outcome", "status gap runs refused")
 
 
@@ -226,9 +225,10 @@ def observe(site, node, writer, command, is_invalid):
     return Outcome(status, round(writer.longest(began), 2), runs, count_refusals(node, engine) > refusals)
 
 
-def test_commands_behave_as_on_one_server(site, debian):
-    engine, files, faults = site.engine, site.data_files(), []
-    single, single_writer = add_single_server(site, debian)
+def compare_commands(site, runs=1):
+    """Yields a label, the outcome on a node, and that on one server, for each command. bench/database-commands compares the gaps."""
+    engine = site.engine
+    single, single_writer = add_single_server(site, site.debian)
     steady_start_time(site, single)
     for configuration in "valid", "invalid", "slow":
         for node in single, *site.in_turn():
@@ -238,18 +238,18 @@ def test_commands_behave_as_on_one_server(site, debian):
         site.wait_redundant()
         for command in COMMANDS:
             alone = observe(site, single, single_writer, command, configuration == "invalid")
-            for role in 0, 1:
-                for _ in range(3):  # A busy computer can lengthen any one gap.
-                    node = list(site.in_turn())[role]
-                    seen = observe(site, node, site.writer, command, configuration == "invalid")
-                    row = "%s, %s, %s: %s; without haven: %s" % (configuration, command, ("replica", "primary")[role], seen, alone)
-                    print(row, flush=True)
-                    if (seen.status, seen.runs) != ((1, True) if seen.refused else (alone.status, alone.runs)):
-                        faults.append(row)
-                    if seen.gap <= alone.gap + EXTRA_GAP_MAX:
-                        break
-                else:
-                    faults.append(row)
+            for role in [0, 1] * runs:
+                node = list(site.in_turn())[role]
+                seen = observe(site, node, site.writer, command, configuration == "invalid")
+                label = "%s, %s, %s" % (configuration, command, ("replica", "primary")[role])
+                print("%s: %s; without haven: %s" % (label, seen, alone), flush=True)
+                yield label, seen, alone
+
+
+def test_commands_behave_as_on_one_server(site):
+    files = site.data_files()
+    faults = [label for label, seen, alone in compare_commands(site)
+              if (seen.status, seen.runs) != ((1, True) if seen.refused else (alone.status, alone.runs))]
     site.assert_routine(files)
     assert not faults, "\n".join(faults)
 

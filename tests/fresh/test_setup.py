@@ -5,11 +5,14 @@ import pytest
 
 import pairing
 from installations import AVAILABLE, PATIENCE, Compose, Notes, Redis, WordPress
-from lab import now, wait_for
+from lab import wait_for
 from lab.post import Post
 from virtual import UserModeMachine
 
-EXTRA_OUTAGE = 5  # seconds beyond the application's own restart
+# The application, and the kind of its machines. bench/setup measures their outages.
+SUBJECTS = {"wordpress": (WordPress, None), "postgresql": (Notes, None), "redis": (Redis, None),
+            "postgresql-with-a-volume": (Notes, UserModeMachine), "redis-with-a-volume": (Redis, UserModeMachine),
+            "compose": (Compose, UserModeMachine)}
 UNSYNCED_LOSS = 5
 MAIL = " --mail ops@example.org --mail-server 192.168.0.25"
 # What the command prints at the beginning of each step.
@@ -23,12 +26,6 @@ systemctl list-units --no-legend --plain --type=service,timer,socket --state=act
 
 def begin(site, command=pairing.COMMAND, typed=None):
     return pairing.Session(site.web1, {"web2": site.web2, "witness": site.witness}, command, typed)
-
-
-def restart_time(site):
-    start = now()
-    site.restart()
-    return site.outage(start)
 
 
 def wait_healthy(machine):
@@ -56,20 +53,16 @@ def check_way_back(site, before, lost=()):
 
 
 @pytest.mark.timing
-@pytest.mark.parametrize("application, kind", [
-    pytest.param(WordPress, None, id="wordpress"), pytest.param(Notes, None, id="postgresql"), pytest.param(Redis, None, id="redis"),
-    pytest.param(Notes, UserModeMachine, id="postgresql-with-a-volume"), pytest.param(Redis, UserModeMachine, id="redis-with-a-volume"),
-    pytest.param(Compose, UserModeMachine, id="compose")])
+@pytest.mark.parametrize("application, kind", SUBJECTS.values(), ids=SUBJECTS)
 def test_three_commands_make_a_pair(debian, application, kind):
     site = application(debian, kind)
     post = Post(site.lab, site.lab.add_machine("post", 25, site.lab.networks))
     post.start()
-    own_restart, before, start = restart_time(site), site.web1.sh(STATE).stdout, now()
+    before = site.web1.sh(STATE).stdout
 
     done = begin(site, pairing.COMMAND + MAIL).finish()
     proposal = done.stdout
-    outage = site.outage(start)
-    print("the set-up: an outage of %.1f s; the application's own restart takes %.1f s" % (outage, own_restart))
+    site.wait_served()
     print(site.web1.sh("haven events -n 100", check=False).stdout)
     assert done.returncode == 0
     assert ("volume web" in proposal) == bool(kind)
@@ -86,7 +79,6 @@ def test_three_commands_make_a_pair(debian, application, kind):
     site.web1.wait_up()
     wait_for(lambda: all(group["survives"] is True for group in pairing.status(site.web2)["groups"]), PATIENCE, "web1 has caught up", 1)
     check_way_back(site, before, lost)
-    assert outage <= own_restart + EXTRA_OUTAGE
 
 
 def slow_down_redis(machine):
