@@ -36,7 +36,7 @@ calm = ['MALLOC_PERTURB_=0']
 test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: ['sim', 'full'], timeout: 1800,
      env: calm)
 if plain
-  test('sim-scenarios-quick', haven_sim, args: ['--scenario', 'all', '--every', '6'], suite: 'sim', timeout: 1800, env: calm)
+  test('sim-scenarios-quick', haven_sim, args: ['--scenario', 'all', '--every', '6'], suite: ['sim', 'sample'], timeout: 1800, env: calm)
 endif
 
 # Random schedules for all cluster sizes and arbiters, with enough seeds to catch simple regressions. If only random schedules

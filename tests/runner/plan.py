@@ -89,7 +89,7 @@ class Plan:
         quick = [name for name in read_list("tests/quick.txt") if name.startswith("lab/")]
         self.add_pytest("sanitized/", [*quick, "lab/explore", "lab/resource/test_reconfiguration.py"], NOT_SANITIZED,
                         ("build-clang-lab",), HAVEN_BUILD=os.path.abspath(CLANG))
-        self.add_meson(PLAIN, lambda suites: True)
+        self.add_meson(PLAIN, lambda suites: "sample" not in suites)  # A sample repeats a part of another test.
         self.add_meson(CLANG, lambda suites: True)
         self.add_linters()
 
