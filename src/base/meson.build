@@ -10,7 +10,7 @@ base_lib = static_library(
   'net/tcp_packet.c',
   'system/boot_id.c', 'system/directory_users.c', 'system/disk_protection.c',
   'system/libsystemd.c', 'system/mount_table.c', 'system/mount_visibility.c', 'system/privilege.c',
-  'system/memory_file.c', 'system/packages.c', 'system/proc.c', 'system/protection.c',
+  'system/memory_file.c', 'system/packages.c', 'system/proc.c', 'system/protection.c', 'system/systemd.c', 'system/systemd_units.c',
   include_directories: inc, dependencies: [pcre2, base_headers, systemd_headers], c_args: optimize_sanitized)
 base = declare_dependency(link_with: base_lib, include_directories: inc, dependencies: pcre2.partial_dependency(link_args: true))
 # Changes with every commit, so only the programs that report the revision depend on it.

@@ -4,6 +4,7 @@
 #include "base/child/environment.h"
 #include "base/child/pre_exec.h"
 #include "base/cleanup.h"
+#include "base/system/memory_file.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -165,6 +166,24 @@ int child_run(struct child_run *run)
          * exempt a hanging execve() from the time limit. */
         (void)!read(failure_reader, &run->exec_error, sizeof(run->exec_error));
         return error;
+}
+
+static bool append_output(void *stream, const char *bytes, size_t n)
+{
+        return fwrite(bytes, 1, n, stream) == n;
+}
+
+bool child_run_and_read(struct child_run *run, char **ret_output)
+{
+        size_t size;
+        FILE *output = ret_output ? memory_stream_open(ret_output, &size) : NULL;
+
+        run->on_output = output ? append_output : NULL;
+        run->user = output;
+        bool succeeded = child_run(run) == 0 && run->status == 0;
+        if (output)
+                fclose(output);
+        return succeeded;
 }
 
 int child_run_tool(char *const *argv, span limit, char *text, size_t size)

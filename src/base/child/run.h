@@ -39,6 +39,10 @@ struct child_run {
  * that the program has started might keep the pipe open. */
 int child_run(struct child_run *run);
 
+/* Like child_run(), but returns whether the program has succeeded. Unless `ret_output` is NULL, the function stores the
+ * whole output even after a failure, and the caller frees it. */
+bool child_run_and_read(struct child_run *run, char **ret_output);
+
 /* Runs a system tool with the default options of struct child_run, and stores its output and error messages
  * in `text`. Returns the exit status, or -1 if no process could be created, or if the tool was killed or
  * exceeded `limit`. */

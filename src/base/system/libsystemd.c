@@ -1,14 +1,15 @@
 /* Loads libsystemd, and connects to the systemd manager. */
 #include "base/system/libsystemd.h"
 
+#include "base/system/systemd.h"
+
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define PRIVATE_SOCKET      "unix:path=/run/systemd/private"
-#define SYSTEMD_RUNTIME_DIR "/run/systemd/system" /* Exists if systemd is running; see sd_booted(3). */
+#define PRIVATE_SOCKET "unix:path=/run/systemd/private"
 
 int libsystemd_load(struct libsystemd *lib)
 {
@@ -31,7 +32,7 @@ int libsystemd_load(struct libsystemd *lib)
 
 bool libsystemd_has_manager(void)
 {
-        return secure_getenv(SYSTEMD_BUS_VARIABLE) || access(SYSTEMD_RUNTIME_DIR, F_OK) == 0;
+        return secure_getenv(SYSTEMD_BUS_VARIABLE) || systemd_is_running();
 }
 
 static int open_bus_at_address(const struct libsystemd *lib, const char *address, sd_bus **ret_bus)

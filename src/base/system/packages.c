@@ -105,27 +105,18 @@ static json_t *read_table(const char *file)
 
 /* --- rpm --- */
 
-static bool append_output(void *stream, const char *bytes, size_t n)
-{
-        return fwrite(bytes, 1, n, stream) == n;
-}
-
 /* Returns the output, or NULL. The caller frees it. */
 static char *query_rpm(const char *mode, const char *format, const char *subject)
 {
         char *text = NULL;
-        size_t size;
 
         if (get_dpkg_packages() || access(RPM, X_OK) == -1)
                 return NULL;
         struct child_run run = {.argv = (char *[]){RPM, (char *)mode, "--queryformat", (char *)format, "--",
                                                    (char *)subject, NULL},
-                                .limit = TOOL_TIMEOUT,
-                                .on_output = append_output,
-                                .user = memory_stream_open(&text, &size)};
-        bool succeeded = child_run(&run) == 0 && run.status == 0;
-        fclose(run.user);
-        if (succeeded)
+                                .limit = TOOL_TIMEOUT};
+
+        if (child_run_and_read(&run, &text))
                 return text;
         free(text);
         return NULL;

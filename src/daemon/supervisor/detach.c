@@ -12,6 +12,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/proc.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "daemon/supervisor/cgroup.h"
 #include "daemon/supervisor/fd_holder.h"
@@ -104,7 +105,7 @@ static void remove_detach_record(const struct supervisor *s)
                 "--property=After=network.target local-fs.target remote-fs-pre.target blk-availability.service resource-agents-deps.target",
                 program,
                 NULL};
-        bool is_unit = getenv("INVOCATION_ID") && access("/run/systemd/system", F_OK) == 0;
+        bool is_unit = getenv("INVOCATION_ID") && systemd_is_running();
         char **command = is_unit ? argv : argv + ARRAY_SIZE(argv) - 2;
 
         setsid();

@@ -11,7 +11,6 @@
  * Time is counted in ticks of this process, so a pause of the whole machine counts for nothing. systemd's watchdog
  * could not tell such a pause from a hang. */
 #include "api/library/status_file.h"
-#include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
@@ -19,6 +18,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/cgroup_tree.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "resource/engine/sentinel.h"
 
@@ -98,11 +98,8 @@ static void forget_program(const struct sentinel *s, const struct program *p)
 /* systemd would restart a unit that was merely killed. */
 static bool stop_unit(const char *unit)
 {
-        struct child_run run = {.argv = (char *[]){"/usr/bin/env", "systemctl", "stop", "--no-block", "--",
-                                                   (char *)unit, NULL},
-                                .limit = SYSTEMCTL_TIMEOUT};
-
-        return child_run(&run) == 0 && run.status == 0;
+        return systemd_run((struct systemd_options){.limit = SYSTEMCTL_TIMEOUT},
+                           SYSTEMD_WORDS("stop", "--no-block", "--", unit), NULL);
 }
 
 static void silence_program(const struct sentinel *s, const struct program *p)

@@ -6,6 +6,7 @@
 #include "base/net/socket.h"
 #include "base/parse.h"
 #include "base/system/proc.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "database/operation.h"
 #include "database/unit/protocol.h"
@@ -117,7 +118,7 @@ int data_unit_open(const char *engine, const struct data_settings *s, uid_t uid)
         char state[DATA_PATH_SIZE];
         int pair[2];
 
-        if (s->disk[0] || access("/run/systemd/system", F_OK) != 0 ||
+        if (s->disk[0] || !systemd_is_running() ||
             socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) != 0)
                 return -1;
         text_format(unit.resource, sizeof(unit.resource), "%s.%s", s->group, s->resource);

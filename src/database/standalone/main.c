@@ -161,7 +161,6 @@ static void require_stopped_havend(void)
 static bool convert_with_unit(const struct drop_in *server)
 {
         struct database db = {.server = *server};
-        char *stop[] = {"/usr/bin/env", "systemctl", "stop", db.server.unit, NULL};
         size_t n = strlen(converted);
 
         if (sole_name != NULL && strcmp(server->name, sole_name) != 0)
@@ -169,7 +168,8 @@ static bool convert_with_unit(const struct drop_in *server)
         require_stopped_havend();
         text_format(converted + n, sizeof(converted) - n, " %s", server->name);
         run_as_user(&db, "examine");
-        bool done = !(db.findings & STANDALONE_MANAGED) || unit_run_systemctl(stop, SPAN_FOREVER) ||
+        bool done = !(db.findings & STANDALONE_MANAGED) ||
+                    unit_run_systemctl(SYSTEMD_WORDS("stop", db.server.unit), SPAN_FOREVER) ||
                     !SYSTEMCTL("is-active", db.server.unit);
         if (done && unit_is_postgresql(server->unit)) {
                 convert_postgresql(&db);

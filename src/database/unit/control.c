@@ -27,12 +27,11 @@ static bool is_same_directory(const char *a, const char *b)
 /* Gives a unit that runs other data back to its package. */
 static bool runs_data_directory(const struct unit_server *s, char *unit)
 {
-        char *query[] = {"/usr/bin/env",           "systemctl", "show", "--value",
-                         "--property=Environment", unit,        NULL};
         struct drop_in old;
         bool was_ours = drop_in_read(unit, &old) && strcmp(old.name, s->name) == 0;
 
-        if (!unit_run_systemctl(query, QUERY_TIMEOUT))
+        if (!unit_run_systemctl(SYSTEMD_WORDS("show", "--value", "--property=Environment", unit),
+                                QUERY_TIMEOUT))
                 return was_ours;
         /* SUSE's unit has its default elsewhere. */
         const char *data = strcmp(unit, "postgresql.service") == 0 ? "/var/lib/pgsql/data" : "";
@@ -138,7 +137,7 @@ static bool start_unit(const struct drop_in *d)
         if (strchr(d->unit, '@') != NULL)
                 (void)SYSTEMCTL("start", "--no-block", "--job-mode=ignore-requirements",
                                 "postgresql.service");
-        return SYSTEMCTL("start", "--job-mode=fail", (char *)d->unit);
+        return SYSTEMCTL("start", "--job-mode=fail", d->unit);
 }
 
 /* With this link, haven-core kills the server without the help of systemd. */

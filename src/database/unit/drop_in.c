@@ -1,7 +1,6 @@
 /* Writes, finds and removes haven's drop-ins (drop_in.h). */
 #include "database/unit/drop_in.h"
 
-#include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/directory.h"
 #include "base/file.h"
@@ -27,11 +26,15 @@
 
 char unit_output[2048];
 
-bool unit_run_systemctl(char *const *argv, span limit)
+bool unit_run_systemctl(const char *const *words, span limit)
 {
-        unit_output[0] = '\0';
-        return access("/run/systemd/system", F_OK) != 0 ||
-               child_run_tool(argv, limit, unit_output, sizeof(unit_output)) == 0;
+        auto_free char *output = NULL;
+        bool succeeded =
+                !systemd_is_running() ||
+                systemd_run((struct systemd_options){.limit = limit, .errors = true}, words, &output);
+
+        text_copy(unit_output, sizeof(unit_output), output != NULL ? output : "");
+        return succeeded;
 }
 
 mode_t unit_file_mode(const char *unit)
@@ -129,7 +132,7 @@ bool drop_in_install(const struct drop_in *d)
 
 bool drop_in_is_effective(const struct drop_in *d)
 {
-        return SYSTEMCTL("show", "--property=ExecStart,ActiveState", (char *)d->unit) &&
+        return SYSTEMCTL("show", "--property=ExecStart,ActiveState", d->unit) &&
                strstr(unit_output, COMMAND_PREFIX) != NULL;
 }
 

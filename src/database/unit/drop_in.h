@@ -1,13 +1,12 @@
 /* haven's drop-in for the unit of a database server. A function that returns false leaves the cause in unit_output. */
 #pragma once
 
-#include "base/instant.h"
+#include "base/system/systemd.h"
 #include "database/unit/protocol.h"
 
 #include <sys/types.h>
 
-#define SYSTEMCTL(...)                                                                                       \
-        unit_run_systemctl((char *[]){"/usr/bin/env", "systemctl", __VA_ARGS__, NULL}, span_s(60))
+#define SYSTEMCTL(...) unit_run_systemctl(SYSTEMD_WORDS(__VA_ARGS__), span_s(60))
 
 #define UNIT_OF_ALL_CLUSTERS "postgresql.service" /* Debian's instances are part of this unit. */
 
@@ -23,7 +22,7 @@ struct drop_in {
 extern char unit_output[2048];
 
 /* Returns true if the command succeeds, or if systemd is not running. */
-bool unit_run_systemctl(char *const *argv, span limit);
+bool unit_run_systemctl(const char *const *words, span limit);
 /* Returns the mode of a unit's file, or 0. A masked unit and an alias are links. Does not ask systemd, which might hang. */
 mode_t unit_file_mode(const char *unit);
 bool unit_is_postgresql(const char *unit);

@@ -2,11 +2,12 @@
  * become the primary. */
 #include "mirror/fs/stale_mounts.h"
 
-#include "base/child/run.h"
+#include "base/cleanup.h"
 #include "base/log.h"
 #include "base/path.h"
 #include "base/system/mount_table.h"
 #include "base/system/proc.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "mirror/fs/scratch.h"
 #include "mirror/mirror.h"
@@ -58,34 +59,14 @@ static bool find_systemd_unit_of_process(int pid, char unit[static UNIT_NAME_SIZ
         return proc_read_service_cgroup(pid, cgroup) && text_copy(unit, UNIT_NAME_SIZE, basename(cgroup));
 }
 
-/* Runs a systemctl command. Returns false if the command fails or its output is too long. */
-static bool run_systemctl(char *const *argv, char ret_output[static PROPERTY_SIZE])
-{
-        struct child_run run = {.argv = argv,
-                                .search_path = true,
-                                .env = environ,
-                                .limit = SPAN_FOREVER,
-                                .foreground = true,
-                                .errors = true,
-                                .output = ret_output,
-                                .size = PROPERTY_SIZE};
-
-        ret_output[0] = '\0';
-        int error = child_run(&run);
-
-        if (run.used > 0 && ret_output[run.used - 1] == '\n')
-                ret_output[run.used - 1] = '\0';
-        return !error && run.status == 0 && run.used < PROPERTY_SIZE - 1;
-}
-
 /* Reads a property of the systemd unit. Returns false on failure, or if the value contains quoting and so
  * cannot be split at spaces. */
 static bool read_systemd_unit_property(const struct service *s, const char *name,
                                        char ret_value[static PROPERTY_SIZE])
 {
-        char *argv[] = {"systemctl", "show", "--value", "-p", (char *)name, "--", s->result->unit, NULL};
+        auto_free char *value = systemd_read_property(s->result->unit, name, SPAN_FOREVER);
 
-        return run_systemctl(argv, ret_value) && !strpbrk(ret_value, "\"\\");
+        return value && text_copy(ret_value, PROPERTY_SIZE, value) && !strpbrk(value, "\"\\");
 }
 
 static bool is_same_path(const char *a, const char *b)
@@ -140,13 +121,12 @@ static bool would_lift_restriction(const struct service *s, const char *source, 
 
 static void rebind_path(const struct service *s, const char *source, const char *target)
 {
-        char *argv[] = {"systemctl", "bind", "--", s->result->unit, (char *)source, (char *)target, NULL};
-        char output[PROPERTY_SIZE];
-
         if (is_read_only_for(getpid(), source) || would_lift_restriction(s, source, target) ||
             !shares_main_process_namespace(s))
                 return;
-        if (run_systemctl(argv, output) && !is_read_only_for(s->pid, target))
+        if (systemd_run((struct systemd_options){.limit = SPAN_FOREVER},
+                        SYSTEMD_WORDS("bind", "--", s->result->unit, source, target), NULL) &&
+            !is_read_only_for(s->pid, target))
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
 }
 

@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/system/memory_file.h"
+#include "base/system/systemd.h"
 #include "config/parser/syntax_tree.h"
 #include "state/paths.h"
 #include "tools/cli/cli.h"
@@ -151,8 +152,7 @@ static bool change_nftables(const struct ports *p, const json_t *ruleset, const 
                 return false;
         if (chains)
                 puts("opened haven's ports in nftables");
-        if ((chains && !TOOL_TEST("systemctl", "is-enabled", "nftables")) ||
-            !save_nftables_rules(p->comment, text + start))
+        if ((chains && !systemd_is_enabled("nftables")) || !save_nftables_rules(p->comment, text + start))
                 printf("the rules with the comment \"%s\" are changed only until the next boot; make the same change in the file that loads your rules\n",
                        p->comment);
         return true;

@@ -6,21 +6,17 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/system/memory_file.h"
+#include "base/system/systemd_units.h"
 #include "config/parser/syntax_tree.h"
 #include "tools/cli/json_result.h"
 
 #include <stdlib.h>
 #include <unistd.h>
 
-static bool append_output(void *stream, const char *bytes, size_t n)
-{
-        return fwrite(bytes, 1, n, stream) == n;
-}
-
 /* Stores the output unless `ret_output` is NULL. env(1) searches the path of the default environment. */
 static bool execute(const char *const *argv, const json_t *more, struct child_run run, char **ret_output)
 {
-        size_t count = 0, size;
+        size_t count = 0;
 
         while (argv[count])
                 count++;
@@ -29,16 +25,15 @@ static bool execute(const char *const *argv, const json_t *more, struct child_ru
         memcpy(all + 1, argv, count * sizeof(*all));
         SET_FOREACH (more, word)
                 all[++count] = word;
-        FILE *output = ret_output ? memory_stream_open(ret_output, &size) : NULL;
         run.argv = (char *const *)all;
         run.limit = SPAN_FOREVER;
-        run.on_output = output ? append_output : NULL;
-        run.user = output;
         fflush(stdout);
-        bool good = (more && json_object_size(more) == 0) || (child_run(&run) == 0 && run.status == 0);
-        if (output)
-                fclose(output);
-        return good;
+        if (more && json_object_size(more) == 0) {
+                if (ret_output)
+                        *ret_output = config_xstrdup("");
+                return true;
+        }
+        return child_run_and_read(&run, ret_output);
 }
 
 static bool execute_and_report(const char *const *argv, const json_t *more, int input)
@@ -139,22 +134,9 @@ void set_print(const char *prefix, const json_t *set)
         putchar('\n');
 }
 
-bool tool_has_systemd(void)
-{
-        return access("/run/systemd/system", F_OK) == 0;
-}
-
 json_t *tool_show_unit(const char *unit, const char *properties)
 {
-        auto_free char *text = TOOL_READ("systemctl", "show", "--property", properties, "--", unit);
-        json_t *values = json_object();
-
-        for (char *rest = text, *value; (value = strsep(&rest, "\n"));) {
-                const char *name = strsep(&value, "=");
-                if (value)
-                        json_object_set_new(values, name, json_string(value));
-        }
-        return values;
+        return systemd_read_unit((struct systemd_options){.limit = SPAN_FOREVER}, unit, properties);
 }
 
 bool tool_confirm(const char *question)

@@ -33,7 +33,6 @@ void set_print(const char *prefix, const json_t *set);
              (member) = json_object_iter_key(                                                                \
                      json_object_iter_next((json_t *)(set), json_object_key_to_iter(member))))
 
-bool tool_has_systemd(void);
 /* Returns {PROPERTY: VALUE} for the comma-separated properties of a unit. */
 json_t *tool_show_unit(const char *unit, const char *properties);
 

@@ -52,7 +52,8 @@ def test_check_says_what_this_machine_lacks(good, tmp_path, monkeypatch):
     """An address of its own, units: one that is not there, one that only pulls others, and one that is well."""
     systemctl = tmp_path / "systemctl"
     systemctl.write_text("""#!/bin/sh
-case $4 in apache2.service) echo LoadState=not-found; echo Type=; echo Wants= ;;
+for unit; do :; done
+case $unit in apache2.service) echo LoadState=not-found; echo Type=; echo Wants= ;;
 postgresql.service) echo Wants=network.target postgresql@15-main.service; echo LoadState=loaded; echo Type=oneshot ;;
 *) echo LoadState=loaded; echo Type=forking; echo Wants= ;; esac\n""")
     systemctl.chmod(0o755)

@@ -158,7 +158,7 @@ static bool find_wrong_database_setting(const struct config_resource *r, const s
 static void examine_resources(const struct prediction *p, const struct config_group *g,
                               const struct config_group *old)
 {
-        char text[OBSTACLE_TEXT_SIZE], properties[UNIT_PROPERTIES_SIZE];
+        char text[OBSTACLE_TEXT_SIZE];
         bool is_active = runs_here(p, g->name), follows_others = g->after && g->after[0];
 
         for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
@@ -171,7 +171,7 @@ static void examine_resources(const struct prediction *p, const struct config_gr
                 bool changed = !is_unchanged(old, r), is_address = r->kind == RESOURCE_ADDRESS;
                 if (changed && !config_resource_is_independent(r) &&
                     (cli_find_missing_device(&p->fresh->node[p->self], g, r, true, text) ||
-                     (r->kind == RESOURCE_SERVICE && cli_find_missing_unit(r, properties, text)) ||
+                     (r->kind == RESOURCE_SERVICE && cli_find_missing_unit(r, NULL, text)) ||
                      find_wrong_database_setting(r, old, text) ||
                      find_missing_program(r, follows_others && !is_active, text))) {
                         add_obstacle(p, g->name, false, config_resource_type_name(r->kind), r->name, text);

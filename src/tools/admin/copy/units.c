@@ -3,6 +3,7 @@
 
 #include "base/cleanup.h"
 #include "base/system/libsystemd.h"
+#include "base/system/systemd.h"
 
 #include <fnmatch.h>
 #include <string.h>
@@ -18,12 +19,12 @@ bool copy_is_unit_path(const char *path)
 
 bool copy_reload_units(char why[static ADMIN_ERROR_SIZE])
 {
-        bool good;
+        const struct systemd_options options = {.limit = span_s(60), .errors = true};
+        auto_free char *output = NULL;
 
-        if (!libsystemd_has_manager())
+        if (!libsystemd_has_manager() || systemd_run(options, SYSTEMD_WORDS("daemon-reload"), &output))
                 return true;
-        auto_free char *output =
-                admin_run_program((char *[]){"/usr/bin/env", "systemctl", "daemon-reload", NULL}, &good);
-        return good || admin_fail(why, "'systemctl daemon-reload' has failed: %.*s",
-                                  (int)strcspn(output, "\n"), output);
+        const char *cause = output[0] ? output : "systemd does not respond";
+        return admin_fail(why, "'systemctl daemon-reload' has failed: %.*s", (int)strcspn(cause, "\n"),
+                          cause);
 }

@@ -2,6 +2,7 @@
 #include "base/net/vrf.h"
 
 #include "base/cleanup.h"
+#include "base/json.h"
 #include "base/path.h"
 #include "base/secret.h"
 #include "base/system/mount_table.h"
@@ -52,17 +53,18 @@ static const char *find_template_instance(const char *unit, char *wants)
 
 static void check_systemd_unit(const struct config_group *g, const struct config_resource *r)
 {
-        char output[UNIT_PROPERTIES_SIZE], wants[2048], obstacle[OBSTACLE_TEXT_SIZE];
+        char wants[2048], obstacle[OBSTACLE_TEXT_SIZE];
+        json_auto_t *properties = NULL;
 
-        if (cli_find_missing_unit(r, output, obstacle))
+        if (cli_find_missing_unit(r, &properties, obstacle))
                 fprintf(stderr, "on this machine: group %s: service %s: %s\n", g->name, r->name, obstacle);
-        const char *command = cli_get_unit_property(output, "ExecStart");
+        const char *command = json_get_string(properties, "ExecStart");
         if (strstr(command, "docker-compose") || strstr(command, "docker compose"))
                 fprintf(stderr,
                         "on this machine: group %s: service %s: haven does not control the containers that this unit starts, so they can run on two nodes; use a 'compose' section instead (see haven-compose(5))\n",
                         g->name, r->name);
-        text_copy(wants, sizeof(wants), cli_get_unit_property(output, "Wants"));
-        const char *instance = strcmp(cli_get_unit_property(output, "Type"), "oneshot") == 0
+        text_copy(wants, sizeof(wants), json_get_string(properties, "Wants"));
+        const char *instance = strcmp(json_get_string(properties, "Type"), "oneshot") == 0
                                        ? find_template_instance(r->service.unit, wants)
                                        : NULL;
         if (instance)

@@ -1,8 +1,8 @@
 /* Obstacles to the start of a resource on this machine (obstacles.h). */
 #include "tools/cli/check/obstacles.h"
 
-#include "base/child/environment.h"
-#include "base/child/run.h"
+#include "base/json.h"
+#include "base/system/systemd_units.h"
 #include "base/text.h"
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
@@ -16,36 +16,16 @@
 
 #define SYSTEMCTL_TIMEOUT span_s(5)
 
-const char *cli_get_unit_property(const char *properties, const char *name)
-{
-        static char value[2048];
-        size_t n = strlen(name);
-
-        value[0] = '\0';
-        for (const char *line = properties; line[0]; line += strcspn(line, "\n"), line += line[0] == '\n')
-                if (strncmp(line, name, n) == 0 && line[n] == '=')
-                        text_format(value, sizeof(value), "%.*s", (int)strcspn(line + n + 1, "\n"),
-                                    line + n + 1);
-        return value;
-}
-
-bool cli_find_missing_unit(const struct config_resource *r, char properties[static UNIT_PROPERTIES_SIZE],
+bool cli_find_missing_unit(const struct config_resource *r, json_t **ret_properties,
                            char text[static OBSTACLE_TEXT_SIZE])
 {
-        const char *own_path = getenv("PATH"), *unit = r->service.unit;
-        char path[512];
-        char *argv[] = {"/usr/bin/env", "systemctl",  "show", "--property=LoadState,Type,Wants,ExecStart",
-                        "--",           (char *)unit, NULL};
-        struct child_run run = {.argv = argv,
-                                .env = (char *[]){path, "LC_ALL=C", NULL},
-                                .limit = SYSTEMCTL_TIMEOUT,
-                                .output = properties,
-                                .size = UNIT_PROPERTIES_SIZE};
+        const struct systemd_options options = {.limit = SYSTEMCTL_TIMEOUT, .uses_own_path = true};
+        const char *unit = r->service.unit;
+        json_auto_t *properties = systemd_read_unit(options, unit, "LoadState,Type,Wants,ExecStart");
+        const char *state = json_get_string(properties, "LoadState");
 
-        text_format(path, sizeof(path), "PATH=%s", own_path ? own_path : CHILD_SEARCH_PATH);
-        if (child_run(&run) != 0 || run.status != 0)
-                properties[0] = '\0';
-        const char *state = cli_get_unit_property(properties, "LoadState");
+        if (ret_properties)
+                *ret_properties = json_incref(properties);
         if (strcmp(state, "not-found") == 0)
                 text_format(text, OBSTACLE_TEXT_SIZE, "systemd unit %s does not exist; install its package",
                             unit);

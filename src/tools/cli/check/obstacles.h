@@ -5,21 +5,19 @@
 
 #include "config/config.h"
 
-#define OBSTACLE_TEXT_SIZE   512
-#define UNIT_PROPERTIES_SIZE 4096
+#include <jansson.h>
+
+#define OBSTACLE_TEXT_SIZE 512
 
 /* Looks for the resource's network interface and disk. The subnet of an address is examined only with
  * `is_node`, which means that this machine has the network of the node `n`. */
 bool cli_find_missing_device(const struct config_node *n, const struct config_group *g,
                              const struct config_resource *r, bool is_node,
                              char text[static OBSTACLE_TEXT_SIZE]);
-/* Asks systemd for the unit of a service. `properties` receives the lines LoadState=, Type= and Wants=, or ""
- * if systemd does not run. */
-bool cli_find_missing_unit(const struct config_resource *r, char properties[static UNIT_PROPERTIES_SIZE],
+/* Asks systemd for the unit of a service. Unless `ret_properties` is NULL, it receives a new object with Type, Wants and
+ * ExecStart, which is empty if systemd does not run. */
+bool cli_find_missing_unit(const struct config_resource *r, json_t **ret_properties,
                            char text[static OBSTACLE_TEXT_SIZE]);
-/* Returns the value from the line "NAME=VALUE" in `properties`, or "" if there is no such line. The result is
- * valid until the next call. */
-const char *cli_get_unit_property(const char *properties, const char *name);
 /* Returns true if `address` is assigned to an interface of this machine. */
 bool cli_is_local_address(const struct ip *address);
 

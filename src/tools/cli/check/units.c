@@ -2,62 +2,21 @@
  * the sockets, timers and path units that trigger it, and the services that depend on it. */
 #include "tools/cli/offline.h"
 
-#include "base/child/environment.h"
-#include "base/child/run.h"
+#include "base/json.h"
+#include "base/system/systemd_units.h"
 #include "base/text.h"
-#include "tools/cli/check/obstacles.h"
+#include "tools/cli/tools.h"
 
 #include <string.h>
 
-#define OUTPUT_SIZE 65536
-#define LIST_SIZE   4096
-#define NAMES_MAX   128
+#define PROPERTIES                                                                                           \
+        "Id,UnitFileState,SourcePath,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ConsistsOf,ExecStart"
 
 struct search {
         const struct config *config;
         const struct config_resource *resource;
-        char reported[LIST_SIZE];
+        json_t *reported;
 };
-
-/* Asks systemd for the units in `names`, a list of names and patterns, which is overwritten. `output` receives a
- * paragraph for each unit, or "" on failure. */
-static void show_units(char *names, char output[static OUTPUT_SIZE])
-{
-        char *argv[NAMES_MAX + 1] = {
-                "/usr/bin/env", "systemctl", "show",
-                "--property=Id,UnitFileState,SourcePath,ActiveState,TriggeredBy,WantedBy,RequiredBy,BoundBy,UpheldBy,ConsistsOf,ExecStart",
-                "--"};
-        struct child_run run = {.argv = argv,
-                                .env = (char *[]){CHILD_PATH_VARIABLE, "LC_ALL=C", NULL},
-                                .limit = span_s(5),
-                                .output = output,
-                                .size = OUTPUT_SIZE};
-        size_t first = 5, n = first;
-        char *rest;
-
-        for (char *name = strtok_r(names, " ", &rest); name && n < NAMES_MAX;
-             name = strtok_r(NULL, " ", &rest))
-                argv[n++] = name;
-        if (n == first || child_run(&run) != 0 || run.status != 0)
-                output[0] = '\0';
-}
-
-static char *next_paragraph(char **rest)
-{
-        char *start = *rest, *end = start ? strstr(start, "\n\n") : NULL;
-
-        *rest = end ? end + 2 : NULL;
-        if (end)
-                *end = '\0';
-        return start;
-}
-
-static void append_word(char list[static LIST_SIZE], const char *word)
-{
-        size_t n = strlen(list);
-
-        text_format(list + n, LIST_SIZE - n, "%s ", word);
-}
 
 static bool is_started_by_haven(const struct config *c, const char *unit)
 {
@@ -69,34 +28,33 @@ static bool is_started_by_haven(const struct config *c, const char *unit)
 }
 
 /* The unit of an init script is "generated", and the script's run levels make targets want it. */
-static bool is_enabled(const char *properties)
+static bool is_enabled(const json_t *properties)
 {
-        if (strcmp(cli_get_unit_property(properties, "UnitFileState"), "generated") == 0)
-                return strstr(cli_get_unit_property(properties, "SourcePath"), "/init.d/") &&
-                       strstr(cli_get_unit_property(properties, "WantedBy"), ".target");
-        return strcmp(cli_get_unit_property(properties, "UnitFileState"), "enabled") == 0;
+        if (strcmp(json_get_string(properties, "UnitFileState"), "generated") == 0)
+                return strstr(json_get_string(properties, "SourcePath"), "/init.d/") &&
+                       strstr(json_get_string(properties, "WantedBy"), ".target");
+        return strcmp(json_get_string(properties, "UnitFileState"), "enabled") == 0;
 }
 
 enum relation { ITSELF, TRIGGER, DEPENDENT };
 
-static void examine_unit(struct search *s, const char *properties, enum relation relation)
+static void examine_unit(struct search *s, const json_t *properties, enum relation relation)
 {
         const struct config_resource *r = s->resource;
         bool enabled = is_enabled(properties);
-        bool active = strcmp(cli_get_unit_property(properties, "ActiveState"), "active") == 0;
+        bool active = strcmp(json_get_string(properties, "ActiveState"), "active") == 0;
         /* A unit such as postfix.service exists only to start its parts. */
         bool is_whole = r->kind == RESOURCE_SERVICE &&
-                        text_has_word(cli_get_unit_property(properties, "ConsistsOf"), r->service.unit);
-        const char *unit = cli_get_unit_property(properties, "Id"),
-                   *type = config_resource_type_name(r->kind);
+                        text_has_word(json_get_string(properties, "ConsistsOf"), r->service.unit);
+        const char *unit = json_get_string(properties, "Id"), *type = config_resource_type_name(r->kind);
         bool competes = enabled || (relation == TRIGGER && active);
 
         /* A unit that haven starts may start another service of haven, but not a second database server. */
         if (relation != ITSELF && is_started_by_haven(s->config, unit))
                 competes = r->kind != RESOURCE_SERVICE;
-        if (!competes || text_has_word(s->reported, unit) || strstr(unit, ".target"))
+        if (!competes || json_object_get(s->reported, unit) || strstr(unit, ".target"))
                 return;
-        append_word(s->reported, unit);
+        set_add(s->reported, unit);
         if (relation == DEPENDENT && !is_whole)
                 fprintf(stderr,
                         "on this machine: %s %s: %s has a dependency that would start this resource outside haven; remove it with 'systemctl edit --full %s'%s\n",
@@ -109,42 +67,48 @@ static void examine_unit(struct search *s, const char *properties, enum relation
 }
 
 /* Every start of a unit that has haven's drop-in goes through haven (database/unit/protocol.h). */
-static bool has_controlled_unit(const char *units, const struct config_group *g,
+static bool has_controlled_unit(const json_t *units, const struct config_group *g,
                                 const struct config_resource *r)
 {
         char command[2 * NAME_SIZE + 32];
 
         text_format(command, sizeof(command), "/haven-unit run %s.%s ", g->name, r->name);
-        return strstr(units, command);
+        for (size_t i = 0; i < json_array_size(units); i++)
+                if (strstr(json_get_string(json_array_get(units, i), "ExecStart"), command))
+                        return true;
+        return false;
 }
 
 static void check_resource(const struct config *c, const struct config_group *g,
                            const struct config_resource *r)
 {
         static const char *const dependencies[] = {"WantedBy", "RequiredBy", "BoundBy", "UpheldBy"};
-        static char output[OUTPUT_SIZE];
-        char names[DEPENDENT + 1][LIST_SIZE] = {""};
-        struct search s = {.config = c, .resource = r};
+        json_auto_t *own = json_object(), *triggers = json_object(), *dependents = json_object(),
+                    *reported = json_object();
+        json_t *const names[] = {[ITSELF] = own, [TRIGGER] = triggers, [DEPENDENT] = dependents};
+        struct search s = {.config = c, .resource = r, .reported = reported};
 
-        append_word(
+        set_add_words(
                 names[ITSELF],
                 r->kind == RESOURCE_SERVICE ? r->service.unit
                 : r->kind == RESOURCE_POSTGRESQL
                         ? "postgresql.service postgresql@*.service postgresql-[0-9]*.service"
                         : "mariadb.service mysql.service mysqld.service mariadb@*.service mysql@*.service mysqld@*.service");
         if (r->kind == RESOURCE_MARIADB)
-                append_word(names[TRIGGER], "mariadb.socket mariadb-extra.socket");
+                set_add_words(names[TRIGGER], "mariadb.socket mariadb-extra.socket");
         for (enum relation relation = ITSELF; relation <= DEPENDENT; relation++) {
-                show_units(names[relation], output);
-                if (relation == ITSELF && has_controlled_unit(output, g, r))
+                json_auto_t *units = systemd_read_units((struct systemd_options){.limit = span_s(5)},
+                                                        names[relation], PROPERTIES);
+                if (relation == ITSELF && has_controlled_unit(units, g, r))
                         return;
-                for (char *rest = output, *unit; (unit = next_paragraph(&rest));) {
+                for (size_t u = 0; u < json_array_size(units); u++) {
+                        const json_t *unit = json_array_get(units, u);
                         examine_unit(&s, unit, relation);
                         if (relation != ITSELF)
                                 continue;
-                        append_word(names[TRIGGER], cli_get_unit_property(unit, "TriggeredBy"));
+                        set_add_words(names[TRIGGER], json_get_string(unit, "TriggeredBy"));
                         for (size_t i = 0; i < ARRAY_SIZE(dependencies); i++)
-                                append_word(names[DEPENDENT], cli_get_unit_property(unit, dependencies[i]));
+                                set_add_words(names[DEPENDENT], json_get_string(unit, dependencies[i]));
                 }
         }
 }

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "base/net/ip.h"
 #include "base/net/vrf.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "config/config.h"
 #include "config/node_overrides.h"
@@ -629,9 +630,9 @@ static bool collect_needs(struct invitation *invite)
         const struct config *planned = invite->offer ? invite->offer->planned : invite->config;
 
         json_decref(invite->needs);
-        invite->needs = invite->for_witness                    ? join_collect_witness_needs(planned)
-                        : tool_has_systemd() && geteuid() == 0 ? join_collect_needs(planned)
-                                                               : NULL;
+        invite->needs = invite->for_witness                      ? join_collect_witness_needs(planned)
+                        : systemd_is_running() && geteuid() == 0 ? join_collect_needs(planned)
+                                                                 : NULL;
         if (invite->offer && invite->offer->starts_havend)
                 json_object_set_new(invite->needs, "is_setup", json_true());
         return invite->needs || !invite->offer;

@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/path.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "config/witness_config.h"
 #include "state/paths.h"
@@ -63,7 +64,7 @@ bool join_has_persistent_state(void)
 
 void join_print_next_steps(bool init)
 {
-        bool systemd = access("/run/systemd/system", F_OK) == 0;
+        bool systemd = systemd_is_running();
 
         printf("next, run on this node: %s%s\n", init ? "haven init && " : "",
                systemd ? "systemctl enable --now havend" : "havend");
@@ -254,7 +255,7 @@ static bool provide_role(struct install_context *install, const char *unit, cons
 {
         json_auto_t *packages = json_pack("{s:{}}", package), *unavailable = json_object();
 
-        if (!tool_has_systemd() || TOOL_TEST("systemctl", "cat", unit))
+        if (!systemd_is_running() || TOOL_TEST("systemctl", "cat", unit))
                 return true;
         if ((install->is_setup || install->is_confirmed) && join_install_packages(packages, unavailable) &&
             json_object_size(unavailable) == 0)
@@ -335,7 +336,7 @@ static bool start_witness(struct install_context *install)
 
         printf("this machine is now the witness of cluster %s; the nodes must reach its UDP port %u\n",
                b->cluster, b->witness_port);
-        if (!tool_has_systemd()) {
+        if (!systemd_is_running()) {
                 puts("next, start or restart on this machine: havend --witness");
                 return true;
         }
@@ -359,7 +360,7 @@ static bool start_witness(struct install_context *install)
 
 static bool provide_needs(struct install_context *install)
 {
-        if (!json_object_get(install->needs, "configuration") || !tool_has_systemd())
+        if (!json_object_get(install->needs, "configuration") || !systemd_is_running())
                 return !install->is_setup ||
                        set_install_error(install, "'haven setup' requires systemd on both servers");
         enum join_preparation result = join_prepare_node(install->fd, install->needs,

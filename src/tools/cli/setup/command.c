@@ -3,6 +3,7 @@
 
 #include "api/view.h"
 #include "base/cleanup.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "config/parser/source_file.h"
 #include "tools/cli/check/obstacles.h"
@@ -30,7 +31,7 @@ static bool has_answers(const struct arguments *a)
 
 static bool is_havend_running(void)
 {
-        return TOOL_TEST("systemctl", "is-active", "havend");
+        return systemd_read_activity("havend") == SYSTEMD_ACTIVE;
 }
 
 /* The process that performs the switch inherits the lock. Returns the descriptor, or -1. */
@@ -242,7 +243,7 @@ enum cli_status command_setup(const struct command *command, const struct argume
                         "--config replaces the proposal, and cannot be combined with its options or with units");
         if (geteuid() != 0)
                 return cli_fail("only root can examine and set up this server; try again with sudo");
-        if (!tool_has_systemd())
+        if (!systemd_is_running())
                 return cli_fail(
                         "this server does not run systemd; write haven.conf as manual-setup.md describes");
         if (!a->given[OPTION_PROPOSAL])

@@ -4,6 +4,7 @@
 #include "base/cleanup.h"
 #include "base/parse.h"
 #include "base/path.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "resource/compose/project.h"
 #include "state/paths.h"
@@ -85,7 +86,7 @@ bool proposal_find_projects(struct proposal *p)
         json_t *entry;
         size_t i;
 
-        if (!all && TOOL_TEST("systemctl", "is-active", "docker"))
+        if (!all && systemd_read_activity("docker") == SYSTEMD_ACTIVE)
                 proposal_note(p->doubts, "Docker did not list its containers, so they were left out.");
         json_array_foreach(all, i, entry)
         {

@@ -8,6 +8,7 @@
 #include "base/system/cgroup_tree.h"
 #include "base/system/liveness.h"
 #include "base/system/proc.h"
+#include "base/system/systemd_units.h"
 #include "base/text.h"
 #include "state/paths.h"
 #include "tools/cli/tools.h"
@@ -18,7 +19,7 @@
 #include <unistd.h>
 
 static const char properties[] =
-        "--property=Id,LoadState,ActiveState,SubState,Type,Transient,DefaultDependencies,FragmentPath,ControlGroup,"
+        "Id,LoadState,ActiveState,SubState,Type,Transient,DefaultDependencies,FragmentPath,ControlGroup,"
         "MainPID,Before,After,Requires,Wants,BindsTo,ConsistsOf,PartOf,Triggers,TriggeredBy,Listen,ExecStart,"
         "ReadWritePaths,TimeoutStartUSec,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic";
 
@@ -65,25 +66,17 @@ bool proposal_is_machine_unit(const json_t *unit)
 /* Adds the units that match the names or patterns. Returns the last one, or NULL. */
 static json_t *read_units(struct proposal *p, const json_t *names)
 {
-        auto_free char *text = tool_read(TOOL_ARGV("systemctl", "show", "--all", properties, "--"), names);
-        json_t *unit = json_object(), *last = NULL;
+        json_auto_t *units =
+                systemd_read_units((struct systemd_options){.limit = SPAN_FOREVER}, names, properties);
+        json_t *last = NULL;
 
-        for (char *rest = text, *value; (value = strsep(&rest, "\n"));) {
-                const char *name = strsep(&value, "="), *id = json_get_string(unit, "Id");
-                if (value) { /* A property such as Listen is repeated. */
-                        const char *earlier = json_get_string(unit, name);
-                        json_object_set_new(
-                                unit, name,
-                                json_sprintf("%s%s%s", earlier, earlier[0] ? " " : "", text_sanitize(value)));
-                        continue;
-                }
+        for (size_t i = 0; i < json_array_size(units); i++) {
+                json_t *unit = json_array_get(units, i);
+                const char *id = json_get_string(unit, "Id");
                 if (has_word(unit, "LoadState", "loaded") && !json_object_get(p->units, id))
                         json_object_set(p->units, id, unit);
                 last = json_object_get(p->units, id) ? json_object_get(p->units, id) : last;
-                json_decref(unit);
-                unit = json_object();
         }
-        json_decref(unit);
         return last;
 }
 

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/json.h"
 #include "base/parse.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "config/resource_type.h"
 #include "tools/cli/cli.h"
@@ -64,25 +65,15 @@ const char *former_database_unit(const struct config_resource *r)
 
 static bool is_running(const char *unit)
 {
-        auto_free char *state = TOOL_READ("systemctl", "is-active", "--", unit);
-
-        return TEXT_IS_ONE_OF(state, "active\n", "activating\n", "reloading\n");
-}
-
-/* Unlike the property UnitFileState, `is-enabled` knows the run levels of an init script. */
-static bool is_enabled(const char *unit)
-{
-        auto_free char *state = TOOL_READ("systemctl", "is-enabled", "--", unit);
-
-        return strcmp(state, "enabled\n") == 0;
+        return systemd_read_activity(unit) != SYSTEMD_INACTIVE;
 }
 
 static void add_unit(json_t *units, const char *unit, bool is_trigger, bool as_found)
 {
         json_object_set_new(units, unit,
-                            json_pack("{s:b, s:b, s:b}", "enabled", as_found ? is_enabled(unit) : !is_trigger,
-                                      "running", as_found ? is_running(unit) : !is_trigger, "is_trigger",
-                                      is_trigger));
+                            json_pack("{s:b, s:b, s:b}", "enabled",
+                                      as_found ? systemd_is_enabled(unit) : !is_trigger, "running",
+                                      as_found ? is_running(unit) : !is_trigger, "is_trigger", is_trigger));
 }
 
 /* A unit such as postgresql.service exists only to start its parts. It must be left alone if one of them stays. */

@@ -6,6 +6,7 @@
 #include "base/directory.h"
 #include "base/json.h"
 #include "base/path.h"
+#include "base/system/systemd.h"
 #include "base/text.h"
 #include "config/resource_type.h"
 #include "resource/types/compose/settings.h"
@@ -289,7 +290,7 @@ static enum cli_status run_request(const struct request *request)
                 return carry_out(request->socket, record);
         if (request->only_if_last && !is_last_node(v, record))
                 return CLI_OK;
-        if (!tool_has_systemd())
+        if (!systemd_is_running())
                 return cli_fail(
                         "this command returns the services to systemd, which does not run on this machine");
         return record ? end_cluster(request, record, v) : CLI_FAILED;
