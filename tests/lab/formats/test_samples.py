@@ -140,7 +140,7 @@ def replay_session(c, session):
 
 
 def test_a_copy_is_undone_or_kept_as_requested(cluster):
-    key, (undone, kept) = load_sessions("next/admin-undo.txt")
+    key, (undone, kept) = load_sessions("55e97e63/admin-undo.txt")
     c = scenes.administered_pair(cluster, key)
     c.haven("standby", "--wait", "beta")
     beta = c.machine("beta")
@@ -204,7 +204,7 @@ def run_inspection(node, request):
     return json.loads(node.machine.run("sh", "-c", "/usr/local/libexec/haven/haven-inspect 3>&1", input=request).stdout)
 
 
-@pytest.mark.parametrize("sample", ["4301bd2a/inspection.txt", "next/inspection.txt"])
+@pytest.mark.parametrize("sample", ["4301bd2a/inspection.txt", "55e97e63/inspection.txt"])
 def test_inspection_of_a_standby(servers, sample):
     """The standby is as it was recorded, and then loses what the description of its peer names."""
     c = scenes.application_pair(servers)
@@ -231,7 +231,7 @@ def test_inspection_of_a_standby(servers, sample):
 def test_capabilities_are_compared_with_the_description(servers):
     c = scenes.application_pair(servers, scenes.CAPABILITY + "/etc/app/app.conf")
     c.server["beta"].wait_up()
-    beta, request = c["beta"], dict(recordings.load("next/inspection-capabilities.txt"))["request"].decode()
+    beta, request = c["beta"], dict(recordings.load("55e97e63/inspection-capabilities.txt"))["request"].decode()
     beta.sh("systemctl daemon-reload\n" + c.prepare)
     assert "same-path-differs" not in json.dumps(run_inspection(beta, request)["findings"])
     beta.sh("setcap -r /etc/app/app.conf")

@@ -117,7 +117,7 @@ static void test_disk_speed_and_comparison(void **state)
 
 static void test_unit_and_replay(void **state)
 {
-        static const char sample[] = "next/database-unit.txt";
+        static const char sample[] = "55e97e63/database-unit.txt";
         struct recording r = recording_get(sample, "replay");
         struct data_operation_request call;
 
@@ -203,7 +203,7 @@ static void test_replay_target(void **state)
 {
         static struct data_context d;
 
-        recording_save(recording_get("next/database-replay.txt", "replay-target"), "replay-target");
+        recording_save(recording_get("55e97e63/database-replay.txt", "replay-target"), "replay-target");
         text_format(d.settings.memory, sizeof(d.settings.memory), "%s/memory", recording_directory());
         assert_int_equal(data_target_load(&d), 0);
         assert_string_equal(data_target_format(d.replay_target, (char[DATA_TIME_TEXT_SIZE]){0}),

@@ -57,7 +57,7 @@ static void test_cloud_helper(void **state)
 static void test_companions_of_a_check(void **state)
 {
         const struct cloud_request_message *m =
-                recording_get_struct("next/cloud-companions.txt", "request", sizeof(*m));
+                recording_get_struct("55e97e63/cloud-companions.txt", "request", sizeof(*m));
 
         assert_true(m->request.operation == CLOUD_CHECK_ASSIGNABLE && m->companion_count == 1);
         assert_ip(&m->request.vip.ip, "10.77.0.111");
