@@ -14,15 +14,11 @@ LIBDIR = $(addprefix --libdir=lib/,$(shell test -e /etc/debian_version && gcc -p
 CCACHE = $$(command -v ccache >/dev/null && echo ccache)
 SETUP = CC="$${CC:-$(CCACHE) $$(packaging/compiler)}" meson setup
 
-# $(call renew,DIRECTORY). Meson never changes the compiler of a directory, such as one that haven 0.5.0 configured for C17.
-# After a failure, the directory is marked as old again, because only --wipe restores its options, such as the prefix.
-renew = if grep -qse -std=gnu17 $1/build.ninja && ! $(SETUP) --wipe $1; then echo "was -std=gnu17" >$1/build.ninja; exit 1; fi
-
 $(BUILD)/build.ninja:
 	$(SETUP) $(BUILD) -Dtests=false $(LIBDIR)
 
 # $(call configure,DIRECTORY,OPTIONS). The file test-options saves reconfiguring a directory that has these options.
-configure = $(call renew,$1) && if [ ! -e $1/build.ninja ]; then $(SETUP) $1 $2; \
+configure = if [ ! -e $1/build.ninja ]; then $(SETUP) $1 $2; \
 	elif [ "$$(cat $1/test-options 2>/dev/null)" != "$2" ]; then ninja -C $1 build.ninja && meson configure $1 $2; fi && \
 	echo "$2" >$1/test-options && ninja -C $1 build.ninja
 
@@ -32,7 +28,6 @@ configure-tests:
 
 # Undoes configure-tests.
 configure-release: $(BUILD)/build.ninja
-	@$(call renew,$(BUILD))
 	@if [ -e $(BUILD)/test-options ]; then \
 		meson configure $(BUILD) -Dtests=false -Dwerror=false -Doptimization=2 -Ddebug=true && rm $(BUILD)/test-options; fi
 
@@ -122,7 +117,6 @@ $(BUILD)/demo/build.ninja:
 	$(SETUP) $(BUILD)/demo -Dtests=false -Doptimization=0 -Ddebug=false
 
 demo: deps-demo $(DEMO_BUILD)/build.ninja ## Cut the power of a web server during ten thousand requests (as root)
-	@$(call renew,$(DEMO_BUILD))
 	ninja -C $(DEMO_BUILD) demo-programs lab-tools
 	HAVEN_BUILD=$(DEMO_BUILD) demo/run
 

@@ -24,7 +24,7 @@ BuildRequires:  pkgconfig(libbpf)
 BuildRequires:  pkgconfig(libcares)
 BuildRequires:  pkgconfig(libcrypt)
 BuildRequires:  pkgconfig(libcrypto)
-BuildRequires:  pkgconfig(libcurl)
+BuildRequires:  pkgconfig(libcurl) >= 7.87
 BuildRequires:  pkgconfig(libmariadb)
 BuildRequires:  pkgconfig(libmicrohttpd)
 BuildRequires:  pkgconfig(libmnl)

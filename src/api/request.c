@@ -253,8 +253,6 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                         error, REQUEST_ERROR_SIZE,
                         "a request must be an object with a member 'command', such as {\"command\": \"status\"}");
         } else if (kind == -1) {
-                /* Do not reword "unknown command" here or " takes no member " in parse_params(). Older
-                 * clients recognize these errors by searching for those strings. */
                 result = API_ERROR_UNKNOWN_COMMAND;
                 size_t used = text_format(error, REQUEST_ERROR_SIZE,
                                           "unknown command '%.40s'; this havend knows:", name);

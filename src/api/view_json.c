@@ -420,10 +420,6 @@ int view_from_json(const json_t *json, struct view *v)
             !json_is_array(json_object_get(json, "nodes")))
                 return -EBADMSG;
         map_view(json_map_reader(json), v);
-        /* Older releases do not send "timing_pending". They indicate a pending change by appending a second
-         * clause, after a semicolon, to the text in "timing". */
-        if (!json_object_get(json, "timing_pending"))
-                v->timing_pending = strchr(v->timing, ';') != NULL;
         return 0;
 }
 

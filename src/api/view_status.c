@@ -373,10 +373,8 @@ static void print_cluster(const struct styled_output *out, const struct view *v,
                           v->promise[0] ? v->promise : VIEW_SPLIT_BRAIN_WARNING);
         if (v->timing_pending)
                 print_row(out, "timing", STYLE_WARN, v->timing);
-        /* Earlier releases of havend do not report the timing values. */
         if (verbose && (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending)))
                 print_timing(out, &v->speed);
-        /* Earlier releases of havend do not report the state of the eBPF lease filter. */
         if (v->gate[0] && (verbose || strcmp(v->gate, "in-force") != 0))
                 print_lease_filter_state(out, v);
         print_unavailable_features(out, v);

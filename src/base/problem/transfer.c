@@ -10,8 +10,7 @@
  * drops large packets, the smaller heartbeats in between thus still arrive. */
 #define RETRANSMIT_EVERY_N_HEARTBEATS 4
 #define REPORT_KEEPALIVE_INTERVAL     span_s(5)
-/* Interval at which this node sends the header of its report to a peer that has not responded yet.
- * Such a peer might run an earlier release that does not exchange reports. */
+/* Interval at which this node sends the header of its report to a peer that has not responded yet. */
 #define ANNOUNCE_INTERVAL span_s(1)
 /* A new report waits until all peers have received the previous one, but at most this long. */
 #define DELIVERY_TIMEOUT span_s(10)

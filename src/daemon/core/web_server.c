@@ -110,12 +110,8 @@ static void add_network_options(struct web_arguments *w, const char *option,
         char ip[IP_TEXT_SIZE];
 
         for (size_t i = 0; i < count && w->count < WEB_ARGUMENTS_MAX; i++) {
-                /* Pass a single host without a prefix length, because older releases of haven-web accept only
-                 * plain addresses. An older haven-web can be started if a downgrade was installed while this
-                 * process was running. */
-                bool is_host = list[i].bits == 8 * ip_size(&list[i].ip);
-                text_format(w->text[w->count], sizeof(w->text[0]), is_host ? "%s" : "%s/%u",
-                            ip_format(&list[i].ip, ip), list[i].bits);
+                text_format(w->text[w->count], sizeof(w->text[0]), "%s/%u", ip_format(&list[i].ip, ip),
+                            list[i].bits);
                 add_option(w, option, w->text[w->count]);
         }
 }

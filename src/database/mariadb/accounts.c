@@ -1,10 +1,5 @@
 /* Creates and repairs haven's MariaDB accounts. The accounts of a node can log in only from that node. SQL
- * statements contain the hash of the password, never the password itself.
- *
- * Earlier haven releases create, lock and unlock only accounts with the host '%'. If an account that is
- * restricted to one host existed as well, the server would use that account instead, and the earlier release
- * could not lock it. The accounts therefore keep the host '%' until all nodes are known to support restricted
- * accounts. */
+ * statements contain the hash of the password, never the password itself. */
 #include "database/mariadb/accounts.h"
 #include "database/mysql_family/family.h"
 
@@ -76,8 +71,8 @@ static void build_expected_account(const struct data_context *d, uint8_t node, b
         a->host_count = 0;
         if (d->settings.node[node].name[0] == '\0' || address[0] == '\0')
                 return;
-        text_copy(a->host[a->host_count++], MARIA_HOST_SIZE, m->accounts.any_host ? "%" : address);
-        if (!m->accounts.any_host && source[0] != '\0')
+        text_copy(a->host[a->host_count++], MARIA_HOST_SIZE, address);
+        if (source[0] != '\0')
                 text_copy(a->host[a->host_count++], MARIA_HOST_SIZE, source);
 }
 
@@ -197,8 +192,7 @@ static bool is_account_needed(const struct data_context *d, MYSQL_ROW row)
 }
 
 /* Drops the accounts of nodes that have left the group, and accounts for a host from which the node is not
- * expected to connect. Once the accounts are restricted to the nodes' addresses, this also drops those with
- * the wildcard host '%'. */
+ * expected to connect. That includes those with the host '%', which release 0.1.0 has created. */
 static bool drop_unneeded_accounts(struct account_repair_context *p)
 {
         char user[3 * MARIA_HOST_SIZE], host[3 * MARIA_HOST_SIZE];
@@ -227,42 +221,19 @@ static bool restore_own_account(struct account_repair_context *p)
                 maria_execute(m, "grant all privileges on *.* to '%s'@'localhost' with grant option", user));
 }
 
-static bool needs_wildcard_host(struct data_context *d, MYSQL_RES *existing)
-{
-        struct maria_engine *m = maria_get_engine(d);
-        bool found = false;
-
-        mysql_data_seek(existing, 0);
-        for (MYSQL_ROW row; !found && (row = mysql_fetch_row(existing)) != NULL;)
-                found = strcmp(row[COLUMN_HOST], "%") == 0;
-        if (!found)
-                return false;
-        if (!m->state.is_primary)
-                return d->desired.owner == DATA_NO_NODE || !m->peer[d->desired.owner].hosts_restricted;
-        for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
-                if (i != d->settings.self && d->settings.node[i].name[0] != '\0' &&
-                    !maria_is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, d->settings.node[i].name))
-                        return true;
-        return false;
-}
-
 static bool announce_host_restriction(struct maria_engine *m)
 {
-        return m->accounts.any_host
-                       ? maria_execute(m, "do release_lock('" MARIA_RESTRICT_HOSTS_LOCK "')")
-                       : maria_execute(m, "do if(is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK "') is null,"
-                                          " get_lock('" MARIA_RESTRICT_HOSTS_LOCK "', 0), 1)");
+        return maria_execute(m, "do if(is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK "') is null,"
+                                " get_lock('" MARIA_RESTRICT_HOSTS_LOCK "', 0), 1)");
 }
 
-static bool reconcile_accounts(struct data_context *d, bool any_host, bool *ret_created)
+static bool reconcile_accounts(struct data_context *d, bool *ret_created)
 {
         struct maria_engine *m = maria_get_engine(d);
         struct account_repair_context p = {.d = d, .existing = read_accounts(d)};
         bool good = p.existing != NULL && restore_own_account(&p);
         struct account a;
 
-        if (good)
-                m->accounts.any_host = any_host || needs_wildcard_host(d, p.existing);
         hash_password(m->password, p.hash);
         for (unsigned n = 0; good && n < 2 * DATA_NODES_MAX; n++) {
                 build_expected_account(d, (uint8_t)(n / 2), n % 2 == 0, &a);
@@ -284,36 +255,15 @@ bool maria_accounts_create(struct data_context *d)
         m->accounts.next_check = data_now_ms() + CHECK_INTERVAL_MS;
         return maria_query_string(m, m->recovery_id, sizeof(m->recovery_id),
                                   "select " MARIA_RECOVERY_ID_SQL) &&
-               reconcile_accounts(d, false, &created);
-}
-
-/* The user locks (GET_LOCK) that `node` holds on this server show which haven release it runs. The current
- * release holds a MARIA_RESTRICT_HOSTS_LOCK lock; an earlier release holds only a
- * MARIA_CLONE_REQUEST_LOCK_PREFIX lock. A node that holds neither has just disconnected, and must not be
- * mistaken for an earlier release. */
-bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node)
-{
-        struct maria_engine *m = maria_get_engine(d);
-        const char *name = d->settings.node[node].name;
-        bool created;
-
-        if (maria_is_user_lock_held(m, MARIA_RESTRICT_HOSTS_LOCK, name))
-                return true;
-        if (maria_is_user_lock_held(m, MARIA_CLONE_REQUEST_LOCK_PREFIX, name))
-                return reconcile_accounts(d, true, &created);
-        if (m->sql != NULL)
-                text_format(m->sql_error, sizeof(m->sql_error), "%s has disconnected", name);
-        return false;
+               reconcile_accounts(d, &created);
 }
 
 static bool repair_accounts_now(struct data_context *d)
 {
         struct maria_engine *m = maria_get_engine(d);
-        bool was_open = m->accounts.any_host, created, good = reconcile_accounts(d, false, &created);
+        bool created, good = reconcile_accounts(d, &created);
 
-        if (good && was_open && !maria_get_engine(d)->accounts.any_host)
-                data_log_event(d, "restricted haven's database accounts to the addresses of the nodes");
-        else if (good && created)
+        if (good && created)
                 data_log_event(
                         d,
                         "created haven's database accounts again, because some had been dropped or changed; do not drop or alter the accounts whose names begin with 'haven:'");

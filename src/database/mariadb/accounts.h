@@ -3,10 +3,8 @@
 
 #include "database/engine.h"
 
-/* Name of the user locks (GET_LOCK) on the primary with which the nodes agree on restricting haven's accounts
- * to the nodes' addresses. A replica holds the lock MARIA_RESTRICT_HOSTS_LOCK followed by its node name, to
- * show that its haven release supports restricted accounts. The primary holds the lock
- * MARIA_RESTRICT_HOSTS_LOCK itself while its accounts are restricted. */
+/* Each haven-data holds this user lock (GET_LOCK) on its server, and a replica holds the lock followed by its node
+ * name on the primary. Without them, release 0.6.0 would let haven's accounts log in from any host. */
 #define MARIA_RESTRICT_HOSTS_LOCK "haven:narrow:"
 
 /* Creates or corrects haven's replication accounts in the local server, and drops those that are no longer
@@ -20,10 +18,6 @@ void maria_accounts_exclude_from_audit(struct data_context *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns
  * false and sets `sql_error` on failure. */
 bool maria_accounts_allow_acks_only_from(struct data_context *d, uint8_t node);
-/* Adapts the accounts to the haven release that `node` runs: an earlier release needs accounts that can log
- * in from any host. Must be called before `node` gets a copy of the data, which includes the accounts.
- * Returns false and sets `sql_error` on failure. */
-bool maria_accounts_prepare_clone(struct data_context *d, uint8_t node);
 /* Handles the replication error that `node` reports when it cannot connect to the local server. If the local
  * server has blocked the node's host, unblocks it. If the node connects from an unexpected host, lets the
  * node's accounts log in from there. */

@@ -142,8 +142,7 @@ struct maria_peer {
          * seen. */
         uint64_t connection_id, connected_at;
         /* The remaining fields are valid if the peer is the primary. */
-        bool is_primary, accepts_acks, hosts_restricted, querying_events, querying_clone_end,
-                querying_settings;
+        bool is_primary, accepts_acks, querying_events, querying_clone_end, querying_settings;
         uint64_t events_next, settings_next;
 };
 
@@ -180,7 +179,6 @@ struct maria_accounts {
         uint64_t unblock_next;
         char aborted_connects[24]; /* Value of Aborted_connects when hosts were last unblocked. */
         unsigned error;            /* Error code of the last repair; 0 if it succeeded. */
-        bool any_host; /* The accounts have the host '%', which nodes of an earlier haven release require. */
         struct {
                 /* Address or host name from which the node's replication connection comes; "" if that is the
                  * node's configured address. */

@@ -262,7 +262,9 @@ bool data_unit_accept(struct data_context *d)
         unit.requested_at = data_now_ms();
         d->unit_request = is_ours ? text_index(word, words, ARRAY_SIZE(words)) + 1 : DATA_UNIT_IDLE;
         switch (d->unit_request) {
-        case DATA_UNIT_IDLE: refuse(d, UNIT_UNKNOWN_REQUEST, "haven-databases(5)"); break;
+        case DATA_UNIT_IDLE:
+                refuse(d, "haven does not run its server in this unit; see ", "haven-databases(5)");
+                break;
         case DATA_UNIT_ASK: begin_start(d); break;
         case DATA_UNIT_RUN:
                 unit.has_run = true;

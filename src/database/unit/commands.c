@@ -62,9 +62,7 @@ static ssize_t request(const char *word, span limit)
         if (n <= 0)
                 return n == 0 ? -ECONNRESET : -errno;
         message[n] = '\0';
-        /* A haven-data of release 0.5.0 refuses the requests that it does not know. */
-        if (message[0] == '\0' || (TEXT_IS_ONE_OF(word, "ready", "restarting", "stopping") &&
-                                   text_starts_with(message, UNIT_UNKNOWN_REQUEST)))
+        if (message[0] == '\0')
                 return n;
         warnx("%s", message);
         return 0;

@@ -23,11 +23,10 @@
 
 #include "base/path.h"
 
-#define UNIT_DIRECTORY       "/run/haven-unit"
-#define UNIT_NAME_SIZE       96
-#define UNIT_MESSAGE_SIZE    65536
-#define UNIT_FAILURE         255 /* A lower status of ExecCondition= would not make `systemctl start` fail. */
-#define UNIT_UNKNOWN_REQUEST "haven does not run its server in this unit; see "
+#define UNIT_DIRECTORY    "/run/haven-unit"
+#define UNIT_NAME_SIZE    96
+#define UNIT_MESSAGE_SIZE 65536
+#define UNIT_FAILURE      255 /* A lower status of ExecCondition= would not make `systemctl start` fail. */
 /* The only variable that haven-unit-env sets: a descriptor from which the others can be read, each with its NUL. */
 #define UNIT_ENVIRONMENT_FD "HAVEN_ENVIRONMENT_FD"
 

@@ -274,7 +274,6 @@ static void on_message(struct ipvs_sync *s, uint32_t part, uint32_t flags)
         v->has_connections = (v->has_connections && !was_silent) || (v->parts && flags & LAST_PART);
 }
 
-/* A message of release 0.5.0 has no token, so other bytes take its place. */
 static void handle_datagram(struct ipvs_sync *s, const uint8_t *message, size_t n)
 {
         struct reader r = {message + n - TRAILER_SIZE, message + n};

@@ -29,7 +29,7 @@ static const char schema_sql[] =
         "CREATE TABLE IF NOT EXISTS entry(dir, name, " ITEM_COLUMNS
         ", inode, ctime, line, version, born, first, missing, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
         "CREATE INDEX IF NOT EXISTS by_version ON entry(line, version);" CREATE_HASH_INDEX
-        /* only earlier releases use the index by_inode, and they recreate it after a downgrade */
+        /* only release 0.1.0 has used the index by_inode */
         "DROP INDEX IF EXISTS by_inode;"
         "CREATE INDEX IF NOT EXISTS by_state ON entry(inode, ctime) WHERE kind = 2;"
         "CREATE INDEX IF NOT EXISTS links ON entry(shared, hash, mtime, mode, uid, gid) WHERE shared <> 0;"

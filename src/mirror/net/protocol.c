@@ -28,7 +28,7 @@ static void decode_name(struct reader *r, char *name, size_t size)
         name[n] = '\0';
 }
 
-/* Decodes a last field that earlier releases do not send. */
+/* Decodes a last field that can be missing. */
 static void decode_optional_text(struct reader *r, char text[static PROTO_REASON_SIZE])
 {
         text[0] = '\0';
@@ -195,7 +195,6 @@ void proto_decode_changes_request(struct reader *r, struct proto_changes_request
         ret->long_poll_ms = reader_get_u32(r);
         ret->unfinished = reader_get_u64(r);
         ret->position = reader_get_u64(r);
-        /* Release 0.1.0 does not send this field. */
         ret->inline_budget = reader_remaining(r) ? reader_get_u32(r) : 0;
         decode_optional_text(r, ret->error);
         decode_optional_text(r, ret->warning);

@@ -52,12 +52,12 @@ enum proto_tag {
         /* from the primary: a rename (struct rename_record), which the replica needs if it becomes the
          * primary */
         PROTO_RENAME,
-        /* from the primary: a user or group ID and its name; only with PROTO_FEATURE_OWNER_NAMES */
+        /* from the primary: a user or group ID and its name */
         PROTO_OWNER_NAME,
         /* from the primary: a large file that is still being written and can be fetched in advance
-         * (primary/upload.h); only with PROTO_FEATURE_PREFETCH */
+         * (primary/upload.h) */
         PROTO_UPLOAD,
-        /* from the replica: a text that says how much it has copied; only with PROTO_PRIMARY_SLICES */
+        /* from the replica: a text that says how much it has copied */
         PROTO_PROGRESS,
         /* from the replica: like PROTO_GET_FILE, but only for the pages that differ between two contents. The
          * reply fails if the primary does not know these pages. Only with PROTO_PRIMARY_PATCHES. */
@@ -70,7 +70,7 @@ enum proto_tag {
 /* maximum size of a file whose content is sent together with its metadata */
 #define PROTO_INLINE_FILE_MAX 32768
 
-/* Bits of proto_hello.features. Earlier releases send none. */
+/* Bits of proto_hello.features. */
 #define PROTO_FEATURE_OWNER_NAMES 1U
 /* the replica translates user and group IDs, so PROTO_OWNER_NAME must precede the entries that use an ID */
 #define PROTO_FEATURE_ID_MAPPING      2U
@@ -79,11 +79,16 @@ enum proto_tag {
 #define PROTO_FEATURE_PREFETCH        16U
 /* the replica itself refuses a primary that never had its changes (mirror rule M32) */
 #define PROTO_FEATURE_FORK_CHECK 32U
+/* The primary refuses a replica that lacks one of these. */
+#define PROTO_FEATURES_REQUIRED                                                                              \
+        (PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH | PROTO_FEATURE_FORK_CHECK)
 
-/* Bits of proto_welcome.features. Earlier releases send none. */
+/* Bits of proto_welcome.features. */
 #define PROTO_PRIMARY_SLICES 1U /* the primary knows `slice_ms`, `transferring` and PROTO_PROGRESS */
 /* the primary knows PROTO_GET_PAGES, and sets an entry's flag `replaced` whatever the size of the new file */
 #define PROTO_PRIMARY_PATCHES 4U
+/* A replica refuses a primary that lacks one of these. */
+#define PROTO_PRIMARY_REQUIRED (PROTO_PRIMARY_SLICES | PROTO_PRIMARY_PATCHES)
 
 struct proto_hello {
         char node[64];
@@ -98,7 +103,7 @@ struct proto_welcome {
         bool supports_chunks; /* the primary supports PROTO_GET_CHUNK_LIST */
         /* if haven-mirror on the primary has only restarted, the timeline that it had before; otherwise 0 */
         uint64_t continued_timeline;
-        /* the primary's `exclude` patterns; earlier releases neither send nor read them */
+        /* the primary's `exclude` patterns */
         char exclude[MIRROR_EXCLUDE_BYTES_MAX];
         uint32_t features;
 };
@@ -123,7 +128,7 @@ struct proto_changes_end {
         uint64_t version, resolved_version;
         /* the reply listed all files, not only the changed ones */
         bool full_listing;
-        /* The following fields are optional. Earlier releases neither send nor read them. */
+        /* The following fields are optional. */
         /* age of the oldest change that the primary has not announced yet; it counts toward the replication
          * lag (mirror rule M20) */
         uint32_t unpublished_ms;
@@ -157,8 +162,7 @@ void proto_send_content_record(struct channel *w, enum proto_tag tag, const stru
 void proto_send_rename(struct channel *w, const struct rename_record *f);
 void proto_send_owner_name(struct channel *w, const struct identity *i);
 void proto_send_changes_request(struct channel *w, const struct proto_changes_request *a);
-/* `replaced` tells the replica that it must not append to its old file (struct queued_change). Earlier
- * releases neither send nor read this flag. */
+/* `replaced` tells the replica that it must not append to its old file (struct queued_change). */
 void proto_send_entry(struct channel *w, const char *dir, const struct manifest_row *r, bool replaced);
 void proto_send_changes_end(struct channel *w, const struct proto_changes_end *t);
 /* `tag` is PROTO_GET_FILE, PROTO_GET_RANGE, PROTO_GET_BLOCK_HASHES or PROTO_GET_CHUNK_LIST. */

@@ -266,20 +266,6 @@ static bool send_lost_version_record(void *user, const struct content_record *k)
         return true;
 }
 
-/* Returns true if the replica runs an earlier release, and would give up changes that this primary never had
- * (mirror rule M32). The caller must hold the lock. */
-static bool must_protect_fork(const struct mirror_server *s, const struct proto_hello *hello)
-{
-        if (hello->features & PROTO_FEATURE_FORK_CHECK ||
-            !timelines_is_fork(&s->welcome.history, s->welcome.timeline, hello->newest_timeline, true))
-                return false;
-        mirror_problem_set(
-                "mirror-diverged",
-                "%s may have changes that this primary never had, and runs a release that cannot compare them",
-                hello->node);
-        return true;
-}
-
 /* Ends the replica's earlier connections, which it has abandoned, for example on a link that has failed. They
  * would delay a stop until they time out. The caller must hold the lock. */
 static void close_earlier_connections(const struct connection *c)
@@ -292,7 +278,7 @@ static void close_earlier_connections(const struct connection *c)
                         channel_interrupt(s->channels[i]);
 }
 
-/* Performs the handshake. Refuses a node that expects another epoch or knows a newer timeline. */
+/* Performs the handshake. Refuses a node that is too old, expects another epoch or knows a newer timeline. */
 static int perform_handshake(struct connection *c)
 {
         struct mirror_server *s = c->server;
@@ -308,7 +294,10 @@ static int perform_handshake(struct connection *c)
         if (r.failed)
                 return -EBADMSG;
         pthread_mutex_lock(&s->lock);
-        if (!s->serving)
+        if ((hello.features & PROTO_FEATURES_REQUIRED) != PROTO_FEATURES_REQUIRED)
+                text_copy(why, sizeof(why),
+                          "refuses this release of haven; upgrade this node to 0.6.0 or later");
+        else if (!s->serving)
                 text_copy(why, sizeof(why), s->refusal_reason);
         else if (!c->external && strcmp(s->epoch, hello.epoch) != 0)
                 text_copy(
@@ -318,11 +307,6 @@ static int perform_handshake(struct connection *c)
                 text_copy(
                         why, sizeof(why),
                         "is restarting replication, because this replica has files from another node that became the primary more recently");
-        else if (!c->external && must_protect_fork(s, &hello))
-                text_copy(why, sizeof(why),
-                          "never had some changes of this node; 'haven health' says what to do");
-        else if (!c->external)
-                mirror_problem_clear("mirror-diverged");
         if (!c->external && hello.newest_timeline > s->newest_peer_timeline)
                 s->newest_peer_timeline = hello.newest_timeline;
         text_copy(c->replica->node, sizeof(c->replica->node), c->external ? c->external->name : hello.node);
@@ -430,8 +414,7 @@ static void send_inline_content(struct connection *c, const char *dir, const str
  * this replica does not accept them. The caller must release `*ret_copy`. */
 static struct item adapt_item_to_replica(struct connection *c, const struct item *is, struct item *ret_copy)
 {
-        if (c->features & PROTO_FEATURE_OWNER_NAMES)
-                id_map_send_item_names(&c->id_map, c->channel, is);
+        id_map_send_item_names(&c->id_map, c->channel, is);
         return !(c->features & PROTO_FEATURE_SECURITY_XATTRS) && attributes_strip_security(is, ret_copy) == 0
                        ? *ret_copy
                        : *is;
@@ -540,18 +523,15 @@ static int send_changes(struct connection *c, const struct proto_changes_request
         /* Send no file contents along with the list of all files, because the replica probably has most of
          * them already. */
         c->inline_budget = changes_end.full_listing ? 0 : a->inline_budget;
-        if (c->features & PROTO_FEATURE_OWNER_NAMES)
-                id_map_send_changes(&c->id_map, c->channel, c->manifest,
-                                    changes_end.version == a->after_version &&
-                                            a->position == a->after_version);
+        id_map_send_changes(&c->id_map, c->channel, c->manifest,
+                            changes_end.version == a->after_version && a->position == a->after_version);
         if (changes_end.full_listing)
                 send_listing(c, a->resume_from, &changes_end);
         else
                 send_entries(c, (struct version_stamp){.timeline = c->welcome.timeline,
                                                        .version = a->after_version});
         manifest_content_for_each(c->manifest, CONTENT_VANISHED, send_vanished_file_record, c->channel);
-        if (c->features & PROTO_FEATURE_PREFETCH)
-                upload_announce(c->channel, c->tree, c->manifest, s->rate == 0 && !c->sent_final_reply);
+        upload_announce(c->channel, c->tree, c->manifest, s->rate == 0 && !c->sent_final_reply);
         int error = manifest_commit(c->manifest);
         if (changes_end.full_listing)
                 manifest_release_memory(c->manifest);

@@ -563,7 +563,7 @@ static void start_server(const struct mirror_primary *l)
                                   .history = l->history,
                                   .continued_timeline = l->continued_timeline,
                                   .supports_chunks = true,
-                                  .features = PROTO_PRIMARY_SLICES | PROTO_PRIMARY_PATCHES};
+                                  .features = PROTO_PRIMARY_REQUIRED};
 
         memcpy(w.seed, m->seed, sizeof(w.seed));
         text_copy(w.exclude, sizeof(w.exclude), m->exclude.primary);

@@ -182,7 +182,6 @@ void mirror_server_stop(struct mirror_server *s, const char *why)
         while (!has_no_connections(s))
                 pthread_cond_wait(&s->cond, &s->lock);
         s->tree = NULL;
-        mirror_problem_clear("mirror-diverged");
         pthread_mutex_unlock(&s->lock);
 }
 

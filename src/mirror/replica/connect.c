@@ -184,7 +184,7 @@ static uint32_t get_feature_flags(const struct mirror *m)
          * next primary. */
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
-        return PROTO_FEATURE_OWNER_NAMES | PROTO_FEATURE_PREFETCH | PROTO_FEATURE_FORK_CHECK |
+        return PROTO_FEATURES_REQUIRED |
                (m->options.owners == MIRROR_OWNERS_NAME ? PROTO_FEATURE_ID_MAPPING : 0) |
                (security ? PROTO_FEATURE_SECURITY_XATTRS : 0) |
                (gcm_is_accelerated() ? PROTO_FEATURE_LARGE_MESSAGES : 0);
@@ -235,6 +235,11 @@ static int perform_handshake(struct mirror_replica *f)
         proto_decode_welcome(&r, &w);
         if (r.failed)
                 return -EBADMSG;
+        if ((w.features & PROTO_PRIMARY_REQUIRED) != PROTO_PRIMARY_REQUIRED) {
+                mirror_set_status_text(
+                        m, "the primary's release of haven is too old; upgrade it to 0.6.0 or later");
+                return -EAGAIN;
+        }
         if (f->scan_pending && w.timeline != timelines_newest(&f->applier.local_history).timeline)
                 return -EAGAIN;
         error = check_stale_primary(f, w.timeline < hello.newest_timeline);
@@ -253,10 +258,7 @@ static int perform_handshake(struct mirror_replica *f)
         error = error ? error : replica_apply_excludes(f, w.exclude);
         if (error || !m->fully_scanned)
                 return error ? error : -EAGAIN;
-        f->supports_patches = w.features & PROTO_PRIMARY_PATCHES;
-        f->supports_chunks = w.supports_chunks;
-        f->applier.transfers.slice_ms =
-                w.features & PROTO_PRIMARY_SLICES ? choose_slice_ms(m->replica_socket) : 0;
+        f->applier.transfers.slice_ms = choose_slice_ms(m->replica_socket);
         error = switch_timeline(f, &w);
         /* Discard the unapplied entries of the previous connection. The primary sends them again, starting
          * from this replica's position. */

@@ -157,8 +157,6 @@ int replica_fetch_patch(void *user, const struct queued_change *w, struct patch 
         struct comparison k = {.replica = f, .change = w, .patch = p};
         uint64_t size = w->item.size, common = p->base->size < size ? p->base->size : size;
 
-        if (!f->supports_patches)
-                return -ENOENT;
         proto_send_pages_request(f->channel, w, p->base->hash);
         p->is_exact = true;
         int error = receive_blocks(f, p, (struct delta_range){.end = size}, 0);
@@ -273,8 +271,6 @@ int replica_fetch_delta(void *user, const struct queued_change *w, int from, uin
         struct range_list to_copy = {0}, to_zero = {0};
         uint64_t out = 0;
 
-        if (!f->supports_chunks)
-                return -ENOENT;
         bool readable = split_both_files(&k, from, size, add_old_chunk);
         while (!k.list_ended)
                 receive_chunk_hashes(&k);

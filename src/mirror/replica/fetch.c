@@ -67,10 +67,8 @@ static void count_received_bytes(struct mirror_replica *f, size_t n)
         text_format(text, sizeof(text), "%d%% copied, about %s left", (int)(100 * share),
                     duration_format(span_s(left_s < INT32_MAX ? (int64_t)left_s + 1 : INT32_MAX), duration));
         set_progress_text(f->mirror, text);
-        if (c->transfers.slice_ms) {
-                proto_send_progress(f->channel, text);
-                (void)channel_flush(f->channel);
-        }
+        proto_send_progress(f->channel, text);
+        (void)channel_flush(f->channel);
 }
 
 void replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,

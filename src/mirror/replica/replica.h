@@ -48,8 +48,6 @@ struct mirror_replica {
         /* when the primary's file list for `comparison_ticket` was processed; 0 if not yet */
         int64_t comparison_ms;
         unsigned rename_count; /* number of renames received; old renames are pruned periodically */
-        bool supports_patches; /* the primary has PROTO_PRIMARY_PATCHES */
-        bool supports_chunks;  /* the primary supports PROTO_GET_CHUNK_LIST */
         int64_t caught_up_ms;  /* the replica has every change made up to this time, except new large files */
         int64_t received_ms;   /* the replica has every change that the primary could send at this time */
         char read_error[TREE_ERROR_SIZE]; /* the read error of the last periodic scan, or "" */

@@ -5,8 +5,7 @@
 
 #define POLL_US 20000
 /* A client that is suspended, or a node that has stopped sending, must not keep the services stopped. */
-#define STALL_TIMEOUT_MS 60000
-/* The haven-core of an earlier release never answers. */
+#define STALL_TIMEOUT_MS  60000
 #define ANSWER_TIMEOUT_MS 15000
 
 static atomic_bool taken;
@@ -45,7 +44,7 @@ static struct mirror_pause_reply await_reply(struct mirror_request *r)
                 if (reply.request != request && mirror_now_ms() >= until)
                         return (struct mirror_pause_reply){
                                 .services = MIRROR_SERVICES_FAILED,
-                                .why = "havend does not answer; after an upgrade, run 'haven restart'"};
+                                .why = "havend does not answer; see 'journalctl -u havend'"};
                 mirror_wake_main_thread(r->mirror); /* haven-core answers each status. */
         }
         return (struct mirror_pause_reply){.services = MIRROR_SERVICES_CHANGING};

@@ -13,7 +13,6 @@
  * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
 #include "base/child/sandbox.h"
 #include "base/cleanup.h"
-#include "base/compat/curl_compat.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/net/socket.h"
@@ -157,7 +156,7 @@ static void init_curl_handle(struct alert_message *m)
         curl_easy_setopt(m->curl, CURLOPT_XFERINFODATA, m->curl);
         curl_easy_setopt(m->curl, CURLOPT_NOPROGRESS, (long)!json_get_bool(m->json, "impatient"));
         if (m->ca)
-                compat_curl_trust_certificates(m->curl, &ca);
+                curl_easy_setopt(m->curl, CURLOPT_CAINFO_BLOB, &ca);
 }
 
 /* --- Webhooks --- */
@@ -219,7 +218,7 @@ static int call_webhook(struct alert_message *m)
         curl_easy_setopt(m->curl, CURLOPT_URL, alert_get_string(m, "url"));
         if (alert_get_string(m, "proxy")[0])
                 curl_easy_setopt(m->curl, CURLOPT_PROXY, alert_get_string(m, "proxy"));
-        curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(m->curl, CURLOPT_PROTOCOLS_STR, "http,https");
         curl_easy_setopt(m->curl, CURLOPT_HTTPHEADER, headers);
         curl_easy_setopt(m->curl, CURLOPT_POSTFIELDS,
                          json_object_get(m->json, "request") ? alert_get_string(m, "request") : body);

@@ -224,21 +224,6 @@ bool alert_matches_subject(const struct config_alert *a, const char *subject)
         return a->subjects == NULL;
 }
 
-void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
-                                    const char *subject, const char *text, const char *id)
-{
-        char own[160];
-
-        for (int i = 0; i < (int)queue->config->alert_count; i++) {
-                const struct config_alert *a = &queue->config->alert[i];
-
-                text_format(own, sizeof(own), "%s %s", a->name, id ? id : "");
-                if (config_alert_get_types(a) & on && alert_matches_subject(a, subject) &&
-                    a->unacknowledged.us == 0)
-                        alert_queue_add(queue, i, on, kind, subject, text, id ? own : NULL);
-        }
-}
-
 /* --- Which node delivers --- */
 
 /* A record of the turn has the node's ID (u32) and the time (u64), which makes a renewal a new version. Without

@@ -68,9 +68,6 @@ void alert_queue_put(struct alert_queue *queue, int alert, struct notification n
 bool alert_queue_knows(const struct alert_queue *queue, const char *id);
 /* Returns true if the alert's `for` setting selects `subject`. */
 bool alert_matches_subject(const struct config_alert *a, const char *subject);
-/* Queues a notification about a node or a group for every alert that subscribes to it. */
-void alert_queue_notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind,
-                                    const char *subject, const char *text, const char *id);
 /* Tells the queue which other nodes are online (a bit for each), and which node is the leader. */
 void alert_queue_set_peers(struct alert_queue *queue, uint32_t online, int leader);
 /* While `hold` is set, alerts with the default events keep gathering, because an incident is developing. */

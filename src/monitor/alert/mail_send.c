@@ -1,6 +1,5 @@
 /* The part of haven-alert that sends a mail over SMTP. It follows the server's replies to learn which
  * recipients were accepted and whether a rejection is permanent. */
-#include "base/compat/curl_compat.h"
 #include "base/instant.h"
 #include "base/json.h"
 #include "base/parse.h"
@@ -549,8 +548,7 @@ int mail_send(struct alert_message *m)
                 to = curl_slist_append(to, mail_format_envelope_address(json_string_value(address), rcpt));
         }
         curl_easy_setopt(m->curl, CURLOPT_URL, url);
-        curl_easy_setopt(m->curl, CURL_OPTION_PROTOCOLS,
-                         CURL_PROTOCOLS("smtp,smtps", CURLPROTO_SMTP | CURLPROTO_SMTPS));
+        curl_easy_setopt(m->curl, CURLOPT_PROTOCOLS_STR, "smtp,smtps");
         curl_easy_setopt(m->curl, CURLOPT_MAIL_FROM, mail_format_envelope_address(from, sender));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT, to);
         /* Deliver even if some recipients are rejected. */

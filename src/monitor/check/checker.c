@@ -38,12 +38,11 @@
  * time in place while it runs. A state can stay unchanged for weeks, so its age must be measured from the
  * moment when haven-core stopped. */
 
-#define STATE_FILE_MAGIC    0x68766b33 /* "hvk3" */
-#define STATE_FILE_MAGIC_V2 0x68766b32 /* "hvk2", written by older releases, has no time field. */
-#define TIMESTAMP_OFFSET    (4 + BOOT_ID_LENGTH)
-#define HEADER_SIZE         (TIMESTAMP_OFFSET + 8 + 4)
-#define ENTRY_SIZE          (4 + 8 + 19)
-#define AUTOSAVE_DELAY_MS   100 /* Delay before saving, so that a burst of changes becomes one write. */
+#define STATE_FILE_MAGIC  0x68766b33 /* "hvk3" */
+#define TIMESTAMP_OFFSET  (4 + BOOT_ID_LENGTH)
+#define HEADER_SIZE       (TIMESTAMP_OFFSET + 8 + 4)
+#define ENTRY_SIZE        (4 + 8 + 19)
+#define AUTOSAVE_DELAY_MS 100 /* Delay before saving, so that a burst of changes becomes one write. */
 
 /* How long saved check states remain valid. This covers a restart of haven-core by the supervisor, by an
  * operator or for an upgrade. If a check's interval is longer, its state remains valid for that interval. */
@@ -212,16 +211,13 @@ static int decode_state_file(struct checker *c, struct reader *from)
         char boot[BOOT_ID_SIZE];
         uint32_t magic = reader_get_u32(from);
         const uint8_t *saved_boot = reader_get_bytes(from, BOOT_ID_LENGTH);
-        instant now = instant_now(), at = now;
-
-        if (magic == STATE_FILE_MAGIC)
-                at = (instant){(int64_t)reader_get_u64(from)};
+        instant now = instant_now(), at = {(int64_t)reader_get_u64(from)};
         uint32_t count = reader_get_u32(from);
         int r = read_boot_id(boot);
 
         if (r != 0)
                 return r;
-        if ((magic != STATE_FILE_MAGIC && magic != STATE_FILE_MAGIC_V2) || from->failed)
+        if (magic != STATE_FILE_MAGIC || from->failed)
                 return -EBADMSG;
         if (memcmp(boot, saved_boot, BOOT_ID_LENGTH) != 0)
                 return -ESTALE;

@@ -43,7 +43,7 @@ enum alert_record_type {
         ALERT_RECORD_CHECK_RESULT,  /* The result of a health check of a node or a group. */
         ALERT_RECORD_DRAIN,         /* The last `haven drain` or `haven undrain` for a real server. */
         ALERT_RECORD_INCIDENT,      /* An incident of the cluster (incident.h). */
-        ALERT_RECORD_ANNOUNCER,     /* The last cluster leader that has announced incidents. */
+        ALERT_RECORD_ANNOUNCER,     /* A node's incarnation, which only release 0.6.0 reads. */
         ALERT_RECORD_DELIVERY_TURN, /* The node that tries to deliver an alert instead of the leader. */
 };
 

@@ -6,7 +6,6 @@
  * This unprivileged process parses the responses of etcd, and haven-core receives only a revision and the
  * bytes of the value. Only haven-core starts the program, which exits when haven-core closes the socket. */
 #include "base/child/sandbox.h"
-#include "base/compat/curl_compat.h"
 #include "base/file.h"
 #include "base/json.h"
 #include "base/log.h"
@@ -15,6 +14,7 @@
 #include "config/value/url.h"
 #include "quorum/etcd/ipc.h"
 
+#include <curl/curl.h>
 #include <errno.h>
 #include <jansson.h>
 #include <sodium.h>
@@ -249,7 +249,7 @@ static void set_curl_options(struct etcd_client *client, const char *url, const 
 
         curl_easy_reset(c);
         curl_easy_setopt(c, CURLOPT_URL, url);
-        curl_easy_setopt(c, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
         curl_easy_setopt(c, CURLOPT_POSTFIELDS, body);
         curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_response_data);
         curl_easy_setopt(c, CURLOPT_WRITEDATA, client);
@@ -262,7 +262,7 @@ static void set_curl_options(struct etcd_client *client, const char *url, const 
         if (client->request.op == ETCD_PROBE)
                 curl_easy_setopt(c, CURLOPT_HTTPHEADER, client->require_leader);
         if (client->ca.data)
-                compat_curl_trust_certificates(c, &client->ca);
+                curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &client->ca);
         if (client->cert.data)
                 curl_easy_setopt(c, CURLOPT_SSLCERT_BLOB, &client->cert);
         if (client->cert_key.data)

@@ -83,14 +83,6 @@ void admin_print_json(const json_t *result)
         putchar('\n');
 }
 
-/* Returns whether havend does not know the command. Releases from before `haven apply` send no error codes,
- * so the message is checked too. */
-static bool is_unknown_command(const json_t *response)
-{
-        return json_has_string(response, "code", "unknown-command") ||
-               text_starts_with(json_get_string(response, "error"), "unknown command ");
-}
-
 json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[static ADMIN_ERROR_SIZE])
 {
         struct control_connection c;
@@ -104,8 +96,6 @@ json_t *admin_daemon_request(const char *run_dir, json_t *request, char why[stat
                 admin_fail(why, "cannot connect to havend in %s: %s", run_dir, strerror(error));
         else if (!response)
                 admin_fail(why, "havend did not respond");
-        else if (is_unknown_command(response))
-                admin_fail(why, "the running havend is of an earlier release; run 'haven restart' first");
         else
                 admin_fail(why, "%s", json_get_string(response, "error"));
         json_decref(response);

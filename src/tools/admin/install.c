@@ -309,7 +309,7 @@ static bool replace_files(const struct daemon_options *o, const json_t *version,
         return good;
 }
 
-/* Tells havend which version the next reload installs, for the event log. An earlier release refuses that. */
+/* Tells havend which version the next reload installs, for the event log. */
 static json_t *announce_and_reload(const struct daemon_options *o, const json_t *version,
                                    char why[static ADMIN_ERROR_SIZE])
 {

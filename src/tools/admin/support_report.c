@@ -121,9 +121,7 @@ static void collect_node_reports(struct admin_session *s)
 
         for (int i = 0; i < s->count; i++)
                 if (s->node[i].online)
-                        admin_fail(
-                                s->node[i].error,
-                                "not collected, because of the setting 'apply = no' or an earlier release");
+                        admin_fail(s->node[i].error, "not collected, because of the setting 'apply = no'");
         if (s->config->apply != APPLY_NO)
                 (void)admin_session_connect(s, false, ignored);
         (void)admin_session_request_all(s, json_pack("{s:s}", "op", "report"), ignored);

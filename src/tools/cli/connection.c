@@ -155,22 +155,16 @@ bool cli_daemon_version_differs(const json_t *answer, char text[static VERSION_M
 
 /* Returns true if havend has refused a request because it does not know the command or one of the request's
  * JSON members. This happens if havend is older than this program. */
-static bool is_unknown_request_error(const json_t *answer, const char *why)
+static bool is_unknown_request_error(const json_t *answer)
 {
-        const char *code = json_string_value(json_object_get(answer, "code"));
-
-        if (code)
-                return TEXT_IS_ONE_OF(code, "unknown-command", "unknown-member");
-        /* Older releases send no error code, so look at the text of the message. */
-        return text_starts_with(why, "unknown command") || strstr(why, " takes no member ");
+        return TEXT_IS_ONE_OF(json_get_string(answer, "code"), "unknown-command", "unknown-member");
 }
 
 enum cli_status cli_report_refusal(const json_t *answer)
 {
         const char *why = json_string_value(json_object_get(answer, "error"));
         char release[VERSION_MESSAGE_SIZE];
-        bool differs =
-                why && is_unknown_request_error(answer, why) && cli_daemon_version_differs(answer, release);
+        bool differs = is_unknown_request_error(answer) && cli_daemon_version_differs(answer, release);
 
         if (json_is_string(json_object_get(answer, "code")))
                 cli_result_set("code", json_string(json_get_string(answer, "code")));
@@ -267,10 +261,7 @@ struct view *cli_decode_status(const json_t *answer)
 
 json_t *cli_add_force(const struct arguments *a, json_t *request)
 {
-        json_auto_t *answer = a->given[OPTION_FORCE] ? cli_request_quietly(a->socket, "status") : NULL;
-
-        /* A havend without this member of the status refuses nothing, and would reject "force". */
-        if (json_get_bool(answer, "takes_force"))
+        if (a->given[OPTION_FORCE])
                 json_object_set_new(request, "force", json_true());
         return request;
 }

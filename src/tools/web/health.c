@@ -128,11 +128,6 @@ struct health_response web_replica_health(const json_t *view, const char *group,
         if (!json_has_string(copy, "role", "follows") ||
             !(json_get_bool(copy, "counts") || is_acceptable_async_replica(copy, lag, &limit)))
                 return unavailable_response("not a synchronous replica");
-        /* Earlier releases of havend do not report the replication lag. Their status also lacks the member
-         * "health", which identifies them here. Report their synchronous replica as usable, unless the client
-         * has given a lag limit. */
-        if (!lag && !json_object_get(view, "health"))
-                return (struct health_response){MHD_HTTP_OK, "synchronous replica"};
         return check_lag_limit(copy, &limit);
 }
 

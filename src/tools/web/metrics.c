@@ -115,7 +115,7 @@ static void print_health_metrics(const json_t *view, FILE *to)
         print_metric_header(to, "health");
         for (const char *const *s = health_states; *s; s++)
                 print_sample(to, "health", LABELS("state", *s), strcmp(health, *s) == 0);
-        if (!problems) /* Earlier releases of havend do not send a list of problems, so omit those metrics. */
+        if (!problems) /* havend does not respond. */
                 return;
         print_metric_header(to, "problems");
         for (const char *const *s = severities; *s; s++)

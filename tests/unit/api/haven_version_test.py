@@ -61,8 +61,8 @@ def test_a_havend_of_another_release_is_named_with_what_to_do(daemon, tmp_path):
         assert haven("version", path=path).stdout.endswith(f"\nhavend 0.0.9\nhavend 0.0.9 is running, but {cure}\n")
         assert haven("status", path=path).stdout.endswith(f"\n\nhavend 0.0.9 is running, but {cure}\n")
         assert json.loads(haven("status", "--json", path=path).stdout) == view
-    with Other(tmp_path / "2", {"ok": False, "error": "unknown command 'drain'; this havend knows: status"}) as path:
+    with Other(tmp_path / "2", {"ok": False, "error": "unknown command 'drain'", "code": "unknown-command", "version": "0.0.9"}) as path:
         refused = haven("drain", "10.0.0.1", path=path)
-        assert refused.returncode == 1 and f"(havend of an earlier release is running, but {cure})" in refused.stderr
+        assert refused.returncode == 1 and f"(havend 0.0.9 is running, but {cure})" in refused.stderr
     with Other(tmp_path / "3", {"ok": False, "error": "web cannot move: beta is offline"}) as path:
         assert haven("stop", "web", path=path).stderr == "haven: web cannot move: beta is offline\n"

@@ -1,4 +1,4 @@
-/* The answers of haven-web to /group/NAME/replica, for the status of this release and of an earlier one. */
+/* The answers of haven-web to /group/NAME/replica. */
 #include "tools/web/health.h"
 
 #include <setjmp.h>
@@ -9,12 +9,12 @@
 
 #define UNKNOWN (-1)
 
-/* The status of a synchronous replica that has a quorum. An earlier release reports neither a health nor a lag. */
-static unsigned answer(const char *health, json_int_t lag_us, const char *limit)
+/* The status of a synchronous replica that has a quorum. */
+static unsigned answer(json_int_t lag_us, const char *limit)
 {
         json_t *view =
-                json_pack("{s:s, s:s*, s:{s:b}, s:[{s:s, s:[{s:s, s:s, s:b, s:s, s:i, s:o*}]}]}", "self",
-                          "beta", "health", health, "quorum", "held", 1, "groups", "name", "db", "copies",
+                json_pack("{s:s, s:s, s:{s:b}, s:[{s:s, s:[{s:s, s:s, s:b, s:s, s:i, s:o*}]}]}", "self",
+                          "beta", "health", "ok", "quorum", "held", 1, "groups", "name", "db", "copies",
                           "node", "beta", "role", "follows", "counts", 1, "unit", "transactions", "behind", 7,
                           "lag_us", lag_us == UNKNOWN ? NULL : json_integer(lag_us));
 
@@ -24,29 +24,27 @@ static unsigned answer(const char *health, json_int_t lag_us, const char *limit)
         return status;
 }
 
-static void test_a_missing_lag_is_accepted_only_from_an_earlier_release_and_without_a_limit(void **state)
+static void test_a_missing_lag_is_refused(void **state)
 {
-        assert_int_equal(answer(NULL, UNKNOWN, NULL), 200);
-        assert_int_equal(answer(NULL, UNKNOWN, "1h"), 503);
-        assert_int_equal(answer("ok", UNKNOWN, NULL), 503);
+        assert_int_equal(answer(UNKNOWN, "1h"), 503);
+        assert_int_equal(answer(UNKNOWN, NULL), 503);
 }
 
 static void test_the_limits_are_inclusive(void **state)
 {
-        assert_int_equal(answer("ok", 30000000, NULL), 200);
-        assert_int_equal(answer("ok", 30000001, NULL), 503);
-        assert_int_equal(answer("ok", 5000000, "5s"), 200);
-        assert_int_equal(answer("ok", 5000001, "5s"), 503);
-        assert_int_equal(answer("ok", 0, "7"), 200);
-        assert_int_equal(answer("ok", 0, "6"), 503);
-        assert_int_equal(answer("ok", 0, "16MB"), 400);
+        assert_int_equal(answer(30000000, NULL), 200);
+        assert_int_equal(answer(30000001, NULL), 503);
+        assert_int_equal(answer(5000000, "5s"), 200);
+        assert_int_equal(answer(5000001, "5s"), 503);
+        assert_int_equal(answer(0, "7"), 200);
+        assert_int_equal(answer(0, "6"), 503);
+        assert_int_equal(answer(0, "16MB"), 400);
 }
 
 int main(void)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(
-                        test_a_missing_lag_is_accepted_only_from_an_earlier_release_and_without_a_limit),
+                cmocka_unit_test(test_a_missing_lag_is_refused),
                 cmocka_unit_test(test_the_limits_are_inclusive),
         };
 

@@ -237,9 +237,12 @@ static void test_drill(void **state)
 
 static void test_announcer(void **state)
 {
-        assert_false(leader_ignores_incidents(&test_monitoring));
-        beta.core++;
-        assert_true(leader_ignores_incidents(&test_monitoring));
+        const struct alert_record *r =
+                alert_state_get(test_monitoring.alert_state, alert_state_key(ALERT_RECORD_ANNOUNCER, ""));
+
+        assert_non_null(r);
+        assert_int_equal(r->size, strlen("beta 1798979569.1"));
+        assert_memory_equal(r->bytes, "beta 1798979569.1", r->size);
 }
 
 int main(void)

@@ -179,8 +179,7 @@ struct maintenance_reason {
 };
 
 /* Returns who turned the maintenance on and why, from the record with the key `record`. `left` is the
- * remaining time, or zero. An expired record is ignored, because it can belong to an earlier maintenance: a
- * node with an older release turns maintenance on without writing a new record. */
+ * remaining time, or zero. An expired record is ignored, because it can belong to an earlier maintenance. */
 static struct maintenance_reason read_maintenance_reason(const struct core *core, uint64_t record, span left)
 {
         const struct alert_record *r =

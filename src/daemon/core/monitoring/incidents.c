@@ -226,24 +226,6 @@ static void begin_from_problem(struct monitoring *mon, const struct problem *p)
         begin(mon, &identity, &n, get_type(&identity).kind);
 }
 
-void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p)
-{
-        struct problem identity = identify(mon->core, *p);
-        uint64_t key = incident_key(&identity);
-
-        if (!is_incident(p) || alert_state_get(mon->alert_state, key) ||
-            alert_state_is_erased(mon->alert_state, key))
-                return;
-        begin_from_problem(mon, p);
-        struct cluster_incident i = load(mon, &identity);
-        i.announced = true;
-        for (size_t a = 0; a < mon->core->config->alert_count; a++)
-                i.state.notify_state[a] = (struct incident_notify_state){
-                        .notified = mon->core->config->alert[a].unacknowledged.us == 0,
-                        .notified_at = wall_now()};
-        store(mon, &i);
-}
-
 /* --- Events --- */
 
 /* Returns whether the alert gets the failures and recoveries of incidents, rather than events. */
@@ -382,47 +364,17 @@ static void begin_for_unreachable_nodes(struct monitoring *mon)
         }
 }
 
-/* The record of an announcer is a node's incarnation. A release without incidents does not write it. */
-static void format_announcer(const struct core *core, uint8_t node, char text[static 80])
+/* Publishes this node's incarnation. Release 0.6.0 bypasses the incidents under a leader that has not done so. */
+static void put_announcer(struct monitoring *mon)
 {
-        struct incarnation now = cluster_incarnation(core->cluster, node);
-
-        text_format(text, 80, "%s %llu.%u", core->config->node[node].name, (unsigned long long)now.boot,
-                    (unsigned)now.core);
-}
-
-/* A node writes under its own name when it starts, because a lossy network can keep a new leader's record away. The
- * record without a name is the leader's, and the only one that release 0.5.0 knows. */
-static void put_announcer(struct monitoring *mon, const char *name)
-{
+        const struct core *core = mon->core;
+        const char *name = core->config->node[core->self].name;
+        struct incarnation now = cluster_incarnation(core->cluster, (uint8_t)core->self);
         char text[80];
 
-        format_announcer(mon->core, (uint8_t)mon->core->self, text);
+        text_format(text, sizeof(text), "%s %llu.%u", name, (unsigned long long)now.boot, (unsigned)now.core);
         monitoring_put_record(mon, alert_state_key(ALERT_RECORD_ANNOUNCER, name), ALERT_RECORD_ANNOUNCER,
                               text, strlen(text));
-}
-
-static bool is_announcer(const struct monitoring *mon, uint8_t node, const char *name)
-{
-        const struct alert_record *r =
-                alert_state_get(mon->alert_state, alert_state_key(ALERT_RECORD_ANNOUNCER, name));
-        char text[80];
-
-        format_announcer(mon->core, node, text);
-        return r && r->size == strlen(text) && memcmp(r->bytes, text, r->size) == 0;
-}
-
-static bool leader_ignores_incidents(const struct monitoring *mon)
-{
-        uint8_t leader = cluster_leader(mon->core->cluster);
-
-        /* No such release accepts the configuration of a pager, which would never get the end of a plain event. */
-        for (size_t k = 0; k < mon->core->config->alert_count; k++)
-                if (config_alert_is_pager(&mon->core->config->alert[k]))
-                        return false;
-        return leader != NODE_NONE && leader != mon->core->self &&
-               instant_reached(instant_now(), mon->announcer_due) && !is_announcer(mon, leader, "") &&
-               !is_announcer(mon, leader, mon->core->config->node[leader].name);
 }
 
 /* Returns whether the alert only repeats that a group is being retried. Of a series of retries, a node reports
@@ -456,10 +408,6 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
 
         if (!mon || core->config->alert_count == 0 || is_repeated_retry_alert(core, on, subject))
                 return;
-        if (leader_ignores_incidents(mon)) {
-                alert_queue_notify_subscribers(mon->alert_queue, on, kind, subject, text, NULL);
-                return;
-        }
         struct problem identity = identify_event(core, kind, subject);
         struct notification n = {.event = on,
                                  .severity = get_event_severity(core, on, &identity),
@@ -898,9 +846,7 @@ void monitoring_update_incidents(struct monitoring *mon, enum alert_queue_role r
         struct cluster_incident i;
 
         if (mon->core->config->alert_count > 0)
-                put_announcer(mon, mon->core->config->node[mon->core->self].name);
-        if (mon->core->config->alert_count > 0 && cluster_leader(mon->core->cluster) == mon->core->self)
-                put_announcer(mon, "");
+                put_announcer(mon);
         s.key = role == ALERT_QUEUE_STANDBY ? NULL : calloc(s.list->count + 1, sizeof(*s.key));
         if (!s.key) {
                 alert_queue_hold(mon->alert_queue, false);

@@ -127,10 +127,7 @@ struct notification monitoring_describe_problem(const struct problem *p, unsigne
 }
 
 /* Logs an event for a confirmed problem. `cause` is the problem that explains it, or NULL. Does nothing if the
- * problem was already announced with the same or a higher severity.
- *
- * Older releases have no incidents. They take `confirmed` in the record to mean that the alerts with the default
- * events have reported the problem. */
+ * problem was already announced with the same or a higher severity. */
 static void announce_problem(struct monitoring *mon, const struct problem *p, const struct problem *cause)
 {
         char place[PROBLEM_SUBJECT_SIZE], full[TITLE_SIZE + 2 * PROBLEM_TEXT_SIZE + 16];
@@ -138,12 +135,9 @@ static void announce_problem(struct monitoring *mon, const struct problem *p, co
         bool is_known = decode_problem_record(
                 alert_state_get(mon->alert_state, monitoring_problem_key(ALERT_RECORD_PROBLEM, p)), &known);
 
-        if (is_known && known.severity >= p->severity) {
-                if (known.confirmed)
-                        monitoring_adopt_problem(mon, p);
+        if (is_known && known.severity >= p->severity)
                 return;
-        }
-        record.confirmed = !cause;
+        record.confirmed = !cause; /* Release 0.6.0 takes a confirmed record for an announced incident. */
         if (write_problem_record(mon, &record) < 0)
                 /* Without a record, the problem would be announced again on every call. Skip it; the next
                  * attempt is in a second. */

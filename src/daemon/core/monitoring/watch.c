@@ -419,9 +419,6 @@ void core_watch_update(struct core *core)
         mon->updated_at = now;
         if (leader != NODE_NONE && shares_alert_state(core, leader, now))
                 mon->leader_seen = now;
-        if (leader != mon->leader)
-                mon->announcer_due = instant_add(now, NEW_LEADER_ALERT_DELAY_MAX);
-        mon->leader = leader;
         if (!leads)
                 mon->leader_since = INSTANT_NEVER;
         else if (mon->leader_since.us == INSTANT_NEVER.us)
@@ -491,7 +488,6 @@ int core_watch_open(struct core *core)
         mon->core = core;
         mon->leader_since = INSTANT_NEVER;
         mon->leader_seen = instant_now();
-        mon->leader = NODE_NONE;
         randombytes_buf(&instance, sizeof(instance));
         uv_timer_init(core->loop, &mon->evaluation_timer);
         mon->evaluation_timer.data = mon;

@@ -50,8 +50,6 @@ struct monitoring {
         instant leader_since;      /* INSTANT_NEVER unless this node is the leader and has a lease */
         instant leader_seen;       /* moved forward by the length of this node's own pauses */
         instant updated_at;
-        uint8_t leader;
-        instant announcer_due;    /* when `leader` must have shown that it announces incidents */
         instant silences_updated; /* when this node last rewrote the remaining time of alert silences */
         /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
          * measured yet. */
@@ -123,8 +121,6 @@ void monitoring_on_event(struct core *core, unsigned on, const char *kind, enum 
                          const char *subject, const char *text);
 /* Queues an event about the problem for the alerts that list it. */
 void monitoring_notify_problem(struct monitoring *mon, const struct problem *p, struct notification n);
-/* Records that an older release has reported the problem, unless it has an incident. */
-void monitoring_adopt_problem(struct monitoring *mon, const struct problem *p);
 /* Keeps that an alert has reported an incident, so that it gets the end too. An alert_record_lost_fn. */
 void monitoring_on_lost_write(void *user, enum alert_record_type type, const uint8_t *bytes, size_t n);
 bool monitoring_is_announced(const struct monitoring *mon, const struct problem *p);

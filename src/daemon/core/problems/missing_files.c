@@ -26,7 +26,7 @@ static struct {
         uint32_t asked; /* this node's latest request for new reports */
         uint32_t recheck_generation;
         uint64_t online;
-        instant silent_until; /* After this time, a node that has sent nothing is of an earlier release. */
+        instant silent_until; /* After this time, a node that has sent nothing is not awaited. */
 
         struct child *child;
         int reply_fd;

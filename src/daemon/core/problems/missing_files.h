@@ -2,7 +2,7 @@
  * verified, so it gets the group only in a failover (cluster/placement/planned.h).
  *
  * The nodes exchange short reports, which haven-inspect writes. A node can ask all nodes for new reports. Nothing is
- * known about a node of an earlier release, and it counts as complete. */
+ * known about a node that only a serial or disk link reaches, and it counts as complete. */
 #pragma once
 
 #include "base/bytes.h"

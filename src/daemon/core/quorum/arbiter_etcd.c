@@ -24,9 +24,7 @@
 #define CAS_ATTEMPTS_MAX 4
 /* Number of consecutive lease renewals that this node writes to etcd before it switches to read-only
  * renewals. It then moves the arbiter's state to a second etcd key, and renews the lease by only reading that
- * key (cluster/arbiter/cas_arbiter.h). Reaching this number normally takes a minute. The delay is for older
- * releases of haven, which know only the first key: a node that restarts within that minute still finds the
- * state there. */
+ * key (cluster/arbiter/cas_arbiter.h). Reaching this number normally takes a minute. */
 #define RENEWAL_WRITES_BEFORE_READ_ONLY 600
 /* Timeout in seconds of core_arbiter_etcd_can_vote(). haven-etcd makes two requests, and each gets half of
  * this time. */

@@ -5,7 +5,6 @@
  * announces this by taking a user lock on the primary (replication/peer.c). The primary's haven-data then
  * runs mariabackup against the running server and sends the output, encrypted and authenticated with the
  * shared secret. Neither side needs a login on the other machine or an additional port. */
-#include "database/mariadb/accounts.h"
 #include "database/mariadb/clone/transfer.h"
 #include "database/mariadb/upgrade.h"
 #include "database/mysql_family/family.h"
@@ -342,11 +341,6 @@ void maria_serve_clone_requests(struct data_context *d)
                 return;
         uint8_t node = (uint8_t)__builtin_ctzll(m->state.clone_requests);
         const struct data_node *to = &d->settings.node[node];
-        if (!maria_accounts_prepare_clone(d, node)) {
-                log_send_failure(d, m->sql_error);
-                m->next_clone_send = data_now_ms() + 5000;
-                return;
-        }
         text_format(port, sizeof(port), "%u", maria_node_port(d, node));
         text_format(data, sizeof(data), "--datadir=%s", d->settings.data);
         text_format(socket, sizeof(socket), "--socket=%s", m->config.socket);

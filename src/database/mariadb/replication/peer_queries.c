@@ -62,7 +62,6 @@ void maria_build_peer_query(struct data_context *d, struct maria_peer *p, bool o
                         " @@global.gtid_slave_pos as applied, @@global.server_id as number, " MARIA_RECOVERY_ID_SQL
                         " as recovery,"
                         " is_used_lock('" MARIA_SYNC_USER_PREFIX "%s') is not null as lets_confirm,"
-                        " is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK "') is not null as narrow,"
                         " if(is_used_lock('" MARIA_RESTRICT_HOSTS_LOCK
                         "%s') is null, get_lock('" MARIA_RESTRICT_HOSTS_LOCK "%s', 0), 1),"
                         " if(%d = (is_used_lock('" MARIA_CLONE_REQUEST_LOCK_PREFIX
@@ -129,7 +128,6 @@ void maria_handle_peer_result(struct data_context *d, struct maria_peer *p, MYSQ
                 p->is_primary = row != NULL && maria_column_int(result, row, "leads") != 0 &&
                                 store_primary_status(d, p, result, row);
                 p->accepts_acks = row != NULL && maria_column_int(result, row, "lets_confirm") != 0;
-                p->hosts_restricted = p->is_primary && maria_column_int(result, row, "narrow") != 0;
                 /* A different recovery ID causes a full copy in any case, and explains the difference. */
                 if (p->is_primary && strcmp(m->primary.recovery_id, m->recovery_id) == 0)
                         maria_history_compare(d);

@@ -283,9 +283,7 @@ static enum probe_exit_status probe_systemd_unit(const char *name)
 
 int main(int argc, char **argv)
 {
-        /* The third numeric argument is optional. An older release of haven-checker, which may still be
-         * running after an upgrade, passes only two. */
-        if (argc == 6 || argc == 5) {
+        if (argc == 6) {
                 const char *of = argv[2];
                 long long first = atoll(argv[3]), second = atoll(argv[4]);
                 if (strcmp(argv[1], "file") == 0)
@@ -293,7 +291,7 @@ int main(int argc, char **argv)
                 if (strcmp(argv[1], "heartbeat") == 0)
                         return probe_heartbeat_file(of, first);
                 if (strcmp(argv[1], "disk") == 0)
-                        return probe_disk_space(of, first, second, argc == 6 ? atoll(argv[5]) : 0);
+                        return probe_disk_space(of, first, second, atoll(argv[5]));
                 if (strcmp(argv[1], "load") == 0)
                         return probe_load_average(first, second);
                 if (strcmp(argv[1], "process") == 0)

@@ -1,7 +1,6 @@
 /* The `ftp`, `smtp`, `imap`, `pop3` and `ldap` check types of haven-checker, implemented with libcurl. A
  * probe opens a session, logs in if a user is configured, sends one harmless command and closes the session
  * cleanly. */
-#include "base/compat/curl_compat.h"
 #include "base/handle.h"
 #include "base/parse.h"
 #include "base/text.h"
@@ -323,11 +322,7 @@ static void set_curl_options(struct probe *p)
         CURL *e = p->easy;
 
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER, p->error);
-        curl_easy_setopt(e, CURL_OPTION_PROTOCOLS,
-                         CURL_PROTOCOLS("ftp,ftps,smtp,smtps,imap,imaps,pop3,pop3s,ldap,ldaps",
-                                        CURLPROTO_FTP | CURLPROTO_FTPS | CURLPROTO_SMTP | CURLPROTO_SMTPS |
-                                                CURLPROTO_IMAP | CURLPROTO_IMAPS | CURLPROTO_POP3 |
-                                                CURLPROTO_POP3S | CURLPROTO_LDAP | CURLPROTO_LDAPS));
+        curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "ftp,ftps,smtp,smtps,imap,imaps,pop3,pop3s,ldap,ldaps");
         curl_easy_setopt(e, CURLOPT_USE_SSL,
                          (long)(login->tls == LOGIN_TLS_NONE ? CURLUSESSL_NONE : CURLUSESSL_ALL));
         probe_curl_set_tls_verify(e, login->verify, login->ca);

@@ -1,9 +1,9 @@
 /* The HTTP client of haven-cloud. */
 #include "net/cloud/helper/http.h"
 
-#include "base/compat/curl_compat.h"
 #include "base/text.h"
 
+#include <curl/curl.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -89,7 +89,7 @@ static void set_curl_options(const struct cloud_job *j, const struct http_reques
 
         curl_easy_reset(c);
         curl_easy_setopt(c, CURLOPT_URL, r->url);
-        curl_easy_setopt(c, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
         curl_easy_setopt(c, CURLOPT_PROXY, "");
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(c, CURLOPT_USERAGENT, "haven");
@@ -100,7 +100,7 @@ static void set_curl_options(const struct cloud_job *j, const struct http_reques
         curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, on_header);
         curl_easy_setopt(c, CURLOPT_ERRORBUFFER, client.error);
         if (ca.data) {
-                compat_curl_trust_certificates(c, &ca);
+                curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &ca);
                 curl_easy_setopt(c, CURLOPT_CAPATH, (char *)NULL);
         }
         if (r->body)

@@ -11,9 +11,7 @@
  *     probe TYPE NAME   the probe has found this resource, which has not stopped yet
  *     stray TYPE NAME   this resource was started manually, and the data of the group is exclusive
  *
- * A node that runs an earlier release publishes no notes, so other nodes do not wait for it. Such a node does
- * not delete notes either, so a note could be left behind forever after a downgrade. Each note therefore
- * begins with the incarnation of its writer, a number that changes whenever haven-core starts. After such a
+ * Each note begins with the incarnation of its writer, a number that changes whenever haven-core starts. After such a
  * restart, the note expires unless the new haven-core publishes it again. */
 #include "resource/engine/group/group_internal.h"
 

@@ -514,7 +514,7 @@ static void publish_sync_token(const struct director_resource *d)
                 (void)s->notes->put(s->user, name, note);
 }
 
-/* An online node without a token has just started or runs an earlier release, and can have sent any message. */
+/* An online node without a token has just started, and can have sent any message. */
 static bool is_peer_token(void *user, uint64_t token)
 {
         const struct resource *r = user;

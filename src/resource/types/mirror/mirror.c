@@ -87,13 +87,10 @@ static void raise_divergence(const struct mirror_resource *m, const struct probl
                 to, &problem_mirror_diverged,
                 "%s has changes that the primary never had, and keeps them instead of replicating", self);
 
-        if (m->status.chosen) /* A primary of an earlier release does not yield by itself. */
-                problem_set_remedy(p, "run 'haven move %s %s'", m->r.group, self);
-        else
-                problem_set_remedy(
-                        p,
-                        "on %s, run 'haven files --accept-loss %s' to continue with its files, or 'haven files --force %s' to continue with the primary's; the other side's changes are quarantined",
-                        self, path, path);
+        problem_set_remedy(
+                p,
+                "on %s, run 'haven files --accept-loss %s' to continue with its files, or 'haven files --force %s' to continue with the primary's; the other side's changes are quarantined",
+                self, path, path);
 }
 
 static void raise_missing_database(const struct mirror_resource *m, const struct problem_sink *to)

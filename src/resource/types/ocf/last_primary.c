@@ -76,12 +76,8 @@ void last_primary_record(struct promotable_resource *p, int primary)
                 p->primary_epoch = epoch;
                 p->replication.has_joined = p->replication.replicating;
         }
-        if (!promotable_has_lease(p))
-                return;
-        if (own)
+        if (own && promotable_has_lease(p))
                 set_last_primary(p, p->r.context->setup.self);
-        else if (primary >= 0 && promotion_get_standing(p, primary) < 0)
-                set_last_primary(p, primary); /* A node of an earlier release does not record itself. */
 }
 
 void last_primary_undo_promotion(const struct promotable_resource *p)

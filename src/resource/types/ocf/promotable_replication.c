@@ -351,8 +351,6 @@ static bool has_caught_up(struct promotable_resource *p)
                 return false;
         if (p->server == AGENT_SERVER_NONE)
                 return true;
-        if (promotion_get_standing(p, s->source) < 0) /* An earlier release does not answer. */
-                return instant_before(s->target_since, s->answered);
         if (s->requested_at.us == INSTANT_LONG_AGO.us || promotable_has_elapsed(s->requested_at, LAG_MAX))
                 set_request(p, true);
         text_format(serial, sizeof(serial), "%llx", (unsigned long long)s->requested_at.us);

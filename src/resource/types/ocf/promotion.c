@@ -215,9 +215,7 @@ static const char *defer_to_survivor(struct promotable_resource *p)
         if (p->standing >= STANDING_SURVIVOR)
                 return NULL;
         for (int n = -1; (n = promotion_next_peer(p, n)) >= 0;) {
-                int standing = promotion_get_standing(p, n);
-                /* A node of an earlier release gives way to every running instance with a higher score. */
-                bool survivor = standing == STANDING_SURVIVOR || (standing < 0 && p->role != ROLE_UNPROMOTED);
+                bool survivor = promotion_get_standing(p, n) == STANDING_SURVIVOR;
                 bool candidate = is_candidate(p, n) || (has_election(p) && get_role(p, n) == 'u');
                 if (!survivor || !candidate || (is_durable(p) && has_deferred_too_long(p)))
                         continue;

@@ -467,7 +467,7 @@ static bool stage_named_files(struct apply_transaction *apply, char why[static A
                         json_array_append_new(
                                 notes,
                                 json_sprintf(
-                                        "node %s: files such as %s are not copied now; run 'haven apply' again when the node is online with this release",
+                                        "node %s: files such as %s are not copied now; run 'haven apply' again when the node is online",
                                         s->node[i].name, json_get_string(json_array_get(files, 0), "path")));
         return send_files_request(apply,
                                   json_pack("{s:s, s:o, s:s, s:b, s:b}", "op", "files", "files", files,

@@ -380,7 +380,7 @@ json_t *admin_find_start_obstacles(const struct daemon_options *o, const json_t 
 
 /* --- The coordinator's judgment --- */
 
-/* Returns the obstacle that the node has reported for the group, or NULL. An earlier release reports none. */
+/* Returns the obstacle that the node has reported for the group, or NULL. */
 static const json_t *find_reported_obstacle(const struct admin_session *s, const char *node,
                                             const char *group)
 {
@@ -393,8 +393,7 @@ static const json_t *find_reported_obstacle(const struct admin_session *s, const
         return NULL;
 }
 
-/* Returns havend's prediction for the group (core_simulate_config()), preferably from this node. Returns NULL if all
- * nodes run an earlier release. */
+/* Returns havend's prediction for the group (core_simulate_config()), preferably from this node. */
 static const json_t *find_predicted_placement(const struct admin_session *s, const char *group)
 {
         const json_t *all = NULL;

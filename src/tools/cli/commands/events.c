@@ -66,8 +66,7 @@ static void print_collected_events(const struct event_reader *r, const json_t *s
         json_array_foreach(silent, i, one)
         {
                 fprintf(stderr,
-                        "haven: no events received from %s: the node is unreachable or runs an older haven "
-                        "release that cannot send events; run 'haven events' on that node\n",
+                        "haven: no events received from %s, which is unreachable; run 'haven events' on that node\n",
                         json_string_value(one));
         }
         if (r->subject_filter && r->max_collected > 0 && json_array_size(r->collected) == 0)
@@ -194,8 +193,7 @@ enum cli_status command_events(const struct command *command, const struct argum
         limit_wait(&r);
         r.max_collected = (size_t)n;
         r.collected = all || r.subject_filter ? json_array() : NULL;
-        /* To filter by group or node, request as many events as possible and filter them in this process.
-         * Filtering is not left to havend, so that it also works with a havend of an earlier release. */
+        /* To filter by group or node, request as many events as possible and filter them in this process. */
         send_events_request(&r, follow && !r.collected, r.subject_filter ? maximum : (int)n);
         status = receive_events(&r);
         if (status == CLI_OK && follow && r.collected) {

@@ -122,10 +122,6 @@ enum cli_status command_confirm_off(const struct command *command, const struct 
         enum cli_status status = confirm_and_send(command, a, question, text, sizeof(text));
         if (status != CLI_OK)
                 return status;
-        /* An earlier release of havend answers only "done". */
-        if (strcmp(text, "done") == 0)
-                printf("%s is considered powered off until it sends a heartbeat again\n", a->positional[0]);
-        else
-                printf("%s\n", text);
+        printf("%s\n", text);
         return CLI_OK;
 }

@@ -515,7 +515,7 @@ static void publish_grace_period(const struct run_context *r, int fd)
                 (void)fcntl(fd, F_OFD_SETLK, &lock);
 }
 
-/* Lets havend log an event. The response does not matter, because an earlier release rejects the request. */
+/* Lets havend log an event. */
 static void report_kill(const struct run_context *r, const char *directory)
 {
         char job[128];

@@ -248,10 +248,7 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         r = add_request_member(r, "resource", at == 3 ? a->positional[2] : NULL);
         r = add_request_member(r, "for", timed ? a->positional[text++] : NULL);
         r = add_request_member(r, "text", join_remaining_args(a, text, words, sizeof(words)));
-        /* Older releases of havend reject the member "who" (the operator's name). Those releases also omit
-         * "version" from their status, so send "who" only if "version" is present. */
-        json_auto_t *answer = cli_request_quietly(a->socket, "status");
-        r = add_request_member(r, "who", json_object_get(answer, "version") ? cli_user_name() : NULL);
+        r = add_request_member(r, "who", cli_user_name());
         return send_command(a, r);
 }
 

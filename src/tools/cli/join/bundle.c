@@ -11,10 +11,9 @@
 /* Format of a bundle: version u8, flags u8, `cluster`, `inviter` and `node` as strings, the key as a file,
  * the number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.
  *
- * A bundle for a witness has its own version, which earlier releases reject. It has no files, and ends with the
- * witness's port u16.
+ * A bundle for a witness has its own version. It has no files, and ends with the witness's port u16.
  *
- * Either bundle can end with the needs: length u32, and the text. Earlier releases ignore them.
+ * Either bundle can end with the needs: length u32, and the text.
  *
  * Format of a file: path string, mode u16, length u32, and the contents. */
 #define BUNDLE_VERSION         1
@@ -94,7 +93,7 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_b
                 return -EBADMSG;
         bundle.needs_size = reader_get_u32(&r);
         bundle.needs = reader_get_bytes(&r, bundle.needs_size);
-        if (r.failed) /* The bundle of an earlier release ends here. */
+        if (r.failed) /* The needs are optional. */
                 bundle.needs_size = 0;
         *ret_bundle = bundle;
         return 0;

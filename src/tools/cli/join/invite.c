@@ -624,7 +624,7 @@ static enum cli_status serve_attempt(struct invitation *invite, const char *word
         return status;
 }
 
-/* `haven invite` also works where the needs are unknown, as it does with an earlier release on the new server. */
+/* `haven invite` also works where the needs are unknown. */
 static bool collect_needs(struct invitation *invite)
 {
         const struct config *planned = invite->offer ? invite->offer->planned : invite->config;

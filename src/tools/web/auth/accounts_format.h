@@ -1,10 +1,7 @@
 /* The format of the lines in the users file, which haven(8) writes and haven-web reads.
  *
  *     NAME:HASH[:read-only]                 a password
- *     NAME:$token$SHA256[:read-only]        an API token
- *
- * Older releases know neither API tokens nor ":read-only". They treat such a line as having an invalid hash,
- * and therefore reject the login rather than grant too much. */
+ *     NAME:$token$SHA256[:read-only]        an API token */
 #pragma once
 
 #include <sodium.h>

@@ -129,10 +129,6 @@ static struct web_session *web_session_from_request(struct MHD_Connection *c)
         struct web_session *s =
                 web_session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie_name));
 
-        /* Also accept the cookie name without a suffix, which earlier releases used, so that logins survive
-         * an upgrade. */
-        if (!s)
-                s = web_session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE_BASE_NAME));
         if (s) {
                 s->last_used_us = instant_now().us;
                 save_session_store_range(&s->last_used_us, sizeof(s->last_used_us));

@@ -7,7 +7,6 @@ import { clock, many } from "./words.js";
 const INTENDED_CODES = ["stopped-by-operator", "dependency-stopped"];
 const SEVERITIES = { "service-down": "Service down", "redundancy-lost": "Redundancy lost", "warning": "Warning" };
 
-/* A havend of an earlier release sends no list. */
 const confirmed = (view) => view.problems ?? [];
 const unconfirmed = (view) => view.unconfirmed ?? [];
 

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/problem/table.h"
 #include "base/text.h"
+#include "config/alert.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -32,6 +33,21 @@ static struct alert_state *board;
 static struct alert_queue *desk;
 static char directory[] = "/tmp/haven-desk-XXXXXX";
 static char trouble[2000];
+
+/* Queues a notification for every alert that subscribes to it. */
+static void notify_subscribers(struct alert_queue *queue, unsigned on, const char *kind, const char *subject,
+                               const char *text, const char *id)
+{
+        for (int i = 0; i < (int)config->alert_count; i++) {
+                const struct config_alert *a = &config->alert[i];
+                char own[160];
+
+                text_format(own, sizeof(own), "%s %s", a->name, id ? id : "");
+                if (config_alert_get_types(a) & on && alert_matches_subject(a, subject) &&
+                    a->unacknowledged.us == 0)
+                        alert_queue_add(queue, i, on, kind, subject, text, id ? own : NULL);
+        }
+}
 
 static void on_mistake(void *user, const char *file, int line, const char *text)
 {
@@ -149,10 +165,8 @@ static void command_gets_environment_and_input(void **state)
         begin("alert exec { on = {down, up}  command = \"/bin/sh -c '{ env | grep ^HAVEN_ | grep -v -e TIME "
               "-e "
               "_ID | sort; echo --; grep -v -e TIME -e _ID; } >>told'\" }");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "status 503,\nwanted 200-399",
-                                       NULL);
-        alert_queue_notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "nobody asked for this",
-                                       NULL);
+        notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", "status 503,\nwanted 200-399", NULL);
+        notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "nobody asked for this", NULL);
         until(0);
         assert_string_equal(told(), "HAVEN_ALERT=down\nHAVEN_CLUSTER=shop\nHAVEN_DROPPED=0\n"
                                     "HAVEN_EVENT=group-failed\nHAVEN_NODE=beta\nHAVEN_SUBJECT=web\n"
@@ -169,8 +183,8 @@ static void alerts_are_delivered_in_order(void **state)
               ">>told; "
               "rm busy'\" }");
         for (int i = 0; i < 5; i++) {
-                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down",
-                                               (const char *[]){"a", "b", "c", "d", "e"}[i], "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "node-down",
+                                   (const char *[]){"a", "b", "c", "d", "e"}[i], "", NULL);
                 usleep(10); /* the order is that of the clock */
         }
         until(0);
@@ -186,7 +200,7 @@ static bool is_troubled(size_t n)
 static void missing_program_is_reported(void **state)
 {
         begin("alert exec { command = /nowhere/page-me }");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
         run_until(is_troubled, 0);
         assert_non_null(strstr(trouble, "exec: /nowhere/page-me: No such file or directory; not delivered"));
         end();
@@ -199,7 +213,7 @@ static void failed_delivery_is_retried(void **state)
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT $HAVEN_ID >>told; test -e works'\" "
               "}");
         unlink("works");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "text", NULL);
         until(3);
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 1);
@@ -224,9 +238,9 @@ static void failing_destination_does_not_block_others(void **state)
 {
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $HAVEN_SUBJECT != "
               "bad'\" }");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "bad", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "bad", "", NULL);
         usleep(10);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "good", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "good", "", NULL);
         until(4);
         assert_non_null(strstr(told(), "good\n"));
         assert_null(strstr(strstr(told(), "good\n") + 1, "good"));
@@ -237,7 +251,7 @@ static void hung_command_is_killed(void **state)
 {
         begin("alert exec { timeout = 100ms  command = \"/bin/sh -c 'echo try >>told; sleep 1000 & wait'\" "
               "}");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         until(2);
         assert_non_null(strstr(trouble, "timed out and was killed"));
         end();
@@ -248,9 +262,9 @@ static void alert_gets_only_matching_notifications(void **state)
         begin("alert exec { name = web  for = web  on = {moved, down}  command = \"/bin/sh -c 'echo web "
               "$HAVEN_SUBJECT >>told'\" }\n"
               "alert exec { name = boss  unacknowledged = 1h  command = \"/bin/sh -c 'echo boss >>told'\" }");
-        alert_queue_notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "", NULL);
-        alert_queue_notify_subscribers(desk, ALERT_UP, "group-started", "web", "", NULL);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "", NULL);
+        notify_subscribers(desk, ALERT_MOVED, "group-moved", "web", "", NULL);
+        notify_subscribers(desk, ALERT_UP, "group-started", "web", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "", NULL);
         until(0);
         assert_string_equal(told(), "web web\n");
         end();
@@ -275,7 +289,7 @@ static void rate_limit_delays_messages(void **state)
 
         begin("alert exec { most = \"3 in 1h\"  command = \"/bin/sh -c 'echo x >>told'\" }");
         for (int i = 0; i < 6; i++)
-                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         run_until(are_left, 3);
         usleep(100000);
         uv_run(&loop, UV_RUN_NOWAIT);
@@ -322,7 +336,7 @@ static void full_queue_drops_the_oldest_and_reports_it(void **state)
         alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
         for (int i = 0; i < ALERT_QUEUE_CAPACITY + 3; i++) {
                 snprintf(name, sizeof(name), "n%03d", i);
-                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", name, "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "node-down", name, "", NULL);
                 usleep(2);
         }
         alert_queue_get_status(desk, &v);
@@ -356,7 +370,7 @@ static void leader_delivers_for_other_nodes_once(void **state)
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_NODE $HAVEN_SUBJECT >>told'\" }");
         struct alert_queue *elsewhere = make_desk(other); /* does not lead */
-        alert_queue_notify_subscribers(elsewhere, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(elsewhere, ALERT_DOWN, "node-down", "a", "", NULL);
         assert_string_equal(told(), "");
         talk(other, board);
         alert_queue_deliver_due(desk);
@@ -380,7 +394,7 @@ static void rate_limit_survives_a_change_of_sender(void **state)
 
         begin("alert exec { most = \"2 in 1h\"  command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
         for (const char *const *name = (const char *const[]){"a", "b", "c", NULL}; *name; name++) {
-                alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", *name, "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "node-down", *name, "", NULL);
                 usleep(2);
         }
         run_until(are_left, 1);
@@ -405,9 +419,9 @@ static void isolated_node_delivers_its_unshared_alerts(void **state)
 
         begin("alert exec { command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told'\" }");
         alert_queue_set_role(desk, ALERT_QUEUE_STANDBY);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "shared", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "shared", "", NULL);
         talk(other, board);
-        alert_queue_notify_subscribers(desk, ALERT_QUORUM_LOST, "quorum-lost", "mine", "", NULL);
+        notify_subscribers(desk, ALERT_QUORUM_LOST, "quorum-lost", "mine", "", NULL);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADERLESS);
         until(1);
         for (int i = 0; i < 3; i++)
@@ -440,7 +454,7 @@ static void another_node_delivers_once_if_the_leader_fails(void **state)
         assert_int_equal(alert_queue_new(&loop, config, 0, follower_state, "/none", &hooks, &follower), 0);
         alert_queue_set_peers(desk, 1U << 0, 1);
         alert_queue_set_peers(follower, 1U << 1, 1);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         run_until(has_turn_record, 1);
         talk(follower_state, board);
         alert_queue_deliver_due(follower);
@@ -457,7 +471,7 @@ static void leader_takes_the_turn_back_from_a_silent_node(void **state)
 {
         begin("alert exec { timeout = 1s  command = \"/bin/sh -c 'echo $HAVEN_SUBJECT >>told; test $(wc -l <told) != 1'\" }");
         alert_queue_set_peers(desk, 1U << 0, 1);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         run_until(has_turn_record, 1);
         until(0);
         assert_true(has_turn_record(0));
@@ -507,7 +521,7 @@ static void gathered_notifications_stay_one_message(void **state)
         hold_back();
         alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.1", "refused", "1");
         alert_queue_add(desk, 0, ALERT_DOWN, "watch", "farm:http@10.1.0.2", "refused", "2");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "silent", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "alpha", "silent", NULL);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(1);
         assert_int_equal(message_of(0, first), 3);
@@ -556,9 +570,9 @@ static void invalid_utf8_does_not_lose_a_mail(void **state)
         while (strlen(text) < sizeof(text) - 2)
                 strcat(text, "д");
         hold_back();
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", text, NULL);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", "shop",
-                                       "L\366sung für Kühlung\n\nforged  up  web", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "group-failed", "web", text, NULL);
+        notify_subscribers(desk, ALERT_DOWN, "group-failed", "shop",
+                           "L\366sung für Kühlung\n\nforged  up  web", NULL);
         alert_queue_set_role(desk, ALERT_QUEUE_LEADER);
         until(0);
         json_t *json = json_loadb(told(), strcspn(told(), "\n"), 0, NULL);
@@ -589,8 +603,7 @@ static void permanent_rejection_does_not_block_the_queue(void **state)
         begin("alert mail { to = root  gather = 50ms }");
         make_server("case $m in *poison*) echo 554 no such words; exit 3;; esac; echo taken >>told");
         for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-                alert_queue_notify_subscribers(desk, ALERT_DOWN, "group-failed", names[i],
-                                               i == 2 ? "poison" : "", NULL);
+                notify_subscribers(desk, ALERT_DOWN, "group-failed", names[i], i == 2 ? "poison" : "", NULL);
                 usleep(2);
         }
         until(0);
@@ -622,10 +635,9 @@ static void only_the_failed_recipient_is_retried(void **state)
         make_server("case $m in *'\"to\":[\"ops\",\"full\"]'*) echo 'mail: <full>: 452 full'; echo full;; "
                     "*) test -e works || { echo 452 full; exit 1; };; esac");
         unlink("works");
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "a", "", NULL);
         until(2);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "b", "",
-                                       NULL); /* the others do not wait for it */
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "b", "", NULL); /* the others do not wait for it */
         for (int i = 0; i < 500 && count_of(told(), "[\"ops\",\"full\"]") < 2; i++)
                 uv_run(&loop, UV_RUN_ONCE);
         assert_int_equal(count_of(told(), "[\"ops\",\"full\"]"), 2);
@@ -648,21 +660,20 @@ static void notices_leave_room_for_failures(void **state)
         begin("alert exec { most = \"12 in 1h\"  command = \"/bin/sh -c 'echo $HAVEN_ALERT $HAVEN_SUBJECT "
               ">>told'\" }");
         for (int i = 0; i < 20; i++)
-                alert_queue_notify_subscribers(desk, i % 2 ? ALERT_UP : ALERT_MOVED, "group-started", "web",
-                                               "", NULL);
+                notify_subscribers(desk, i % 2 ? ALERT_UP : ALERT_MOVED, "group-started", "web", "", NULL);
         run_until(are_left, 11);
         alert_queue_get_status(desk, &v);
         assert_int_equal(v.waiting, 11);
         assert_non_null(strstr(
                 v.delivery_problem,
                 "alert exec: rate limit of 12 messages in 1 h reached for informational alerts; next delivery at "));
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "beta", "", NULL);
         until(10);
         assert_non_null(strstr(told(), "down beta\n"));
         /* what was said of the same thing before it failed comes before that */
-        alert_queue_notify_subscribers(desk, ALERT_UP, "node-up", "gamma", "", NULL);
+        notify_subscribers(desk, ALERT_UP, "node-up", "gamma", "", NULL);
         usleep(2);
-        alert_queue_notify_subscribers(desk, ALERT_DOWN, "node-down", "gamma", "", NULL);
+        notify_subscribers(desk, ALERT_DOWN, "node-down", "gamma", "", NULL);
         until(12);
         assert_non_null(strstr(told(), "up gamma\ndown gamma\n"));
         end();

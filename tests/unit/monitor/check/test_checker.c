@@ -401,8 +401,8 @@ static void test_each_failure_is_reported_on_request(void **state)
         stage_until(&stage, has_failed_often, stage.last[1].failures + 3, "three more");
 }
 
-/* What is saved, as old as that, and as an older release would have written it. */
-static void save_aged(const char *path, char format, int64_t age_s)
+/* Saves the states with the given age. */
+static void save_aged(const char *path, int64_t age_s)
 {
         const size_t at = 4 + 36; /* behind the magic and the boot's id */
         uint8_t bytes[512];
@@ -412,13 +412,8 @@ static void save_aged(const char *path, char format, int64_t age_s)
         assert_int_equal(checker_save_states(stage.checker, path), 0);
         n = file_read(path, bytes, sizeof(bytes));
         assert_true(n > (ssize_t)at + 8);
-        bytes[3] = (uint8_t)format;
         writer_init(&time, bytes + at, 8);
         writer_put_u64(&time, (uint64_t)(instant_now().us - age_s * 1000000));
-        if (format == '2') {
-                n -= 8;
-                memmove(bytes + at, bytes + at + 8, (size_t)n - at);
-        }
         assert_int_equal(file_replace(path, bytes, (size_t)n, 0600), 0);
 }
 
@@ -456,10 +451,10 @@ static void test_states_and_their_age_outlive_the_core(void **state)
 
         stage_open(&next, checker_path);
         f = fopen(path, "w");
-        fputs("hvk2"
+        fputs("hvk3"
               "00000000-0000-0000-0000-000000000000",
               f);
-        fwrite("\0\0\0", 1, 4, f);
+        fwrite((char[12]){0}, 1, 12, f);
         fclose(f);
         assert_int_equal(checker_load_states(next.checker, path), -ESTALE);
         f = fopen(path, "w");
@@ -475,15 +470,12 @@ static void test_states_and_their_age_outlive_the_core(void **state)
 static void test_old_or_contradicted_state_is_not_restored(void **state)
 {
         static const struct {
-                char format; /* of "hvk3" */
                 int64_t age_s;
                 bool fails; /* says who has looked since */
                 enum check_state up, down;
-        } cases[] = {{'3', 1, false, CHECK_STATE_UP, CHECK_STATE_UNKNOWN},
-                     {'3', 1, true, CHECK_STATE_UNKNOWN, CHECK_STATE_DOWN},
-                     {'3', 20, false, CHECK_STATE_UNKNOWN, CHECK_STATE_UNKNOWN},
-                     {'2', 0, false, CHECK_STATE_UP, CHECK_STATE_UNKNOWN},
-                     {'2', 0, true, CHECK_STATE_UNKNOWN, CHECK_STATE_DOWN}};
+        } cases[] = {{1, false, CHECK_STATE_UP, CHECK_STATE_UNKNOWN},
+                     {1, true, CHECK_STATE_UNKNOWN, CHECK_STATE_DOWN},
+                     {20, false, CHECK_STATE_UNKNOWN, CHECK_STATE_UNKNOWN}};
         struct config_check up = tcp_check(hostile_port("silent")), down = tcp_check(hostile_port("gone"));
         char path[] = "/tmp/haven-checks-XXXXXX", text[REASON_TEXT_SIZE];
         struct check_result result;
@@ -495,7 +487,7 @@ static void test_old_or_contradicted_state_is_not_restored(void **state)
         stage_until_state(&stage, 1, CHECK_STATE_UP);
         stage_until_state(&stage, 2, CHECK_STATE_DOWN);
         for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-                save_aged(path, cases[i].format, cases[i].age_s);
+                save_aged(path, cases[i].age_s);
                 stage_open(&next, checker_path);
                 assert_int_equal(checker_load_states(next.checker, path), 0);
                 for (uint32_t id = 1; id <= 2; id++) {

@@ -101,37 +101,34 @@ static void test_standby_waits_for_a_replay_without_gaps(void **state)
         assert_false(director_awaits_connections(&d).reason[0]);
 }
 
-/* `user` is not NULL if a node of an earlier release is online. */
 static bool is_peer_token(void *user, uint64_t token)
 {
-        return user || token == TOKEN;
+        return token == *(uint64_t *)user;
 }
 
-static bool counts_as_replay(const char *path, bool has_earlier_release)
+static bool counts_as_replay(uint64_t peer_token)
 {
         static struct director d;
         struct ipvs_sync s = {.d = &d, .id = 7};
         uint8_t sample[MESSAGE_MAX];
 
-        d = (struct director){
-                .setup = {.is_peer_token = is_peer_token, .user = has_earlier_release ? &d : NULL}};
-        handle_datagram(&s, sample, read_sample(path, sample));
+        d = (struct director){.setup = {.is_peer_token = is_peer_token, .user = &peer_token}};
+        handle_datagram(&s, sample, read_sample(SAMPLES "/sync-replay-token.hex", sample));
+        d.setup.user = NULL;
         return d.ipvs.has_connections;
 }
 
-static void test_replay_without_a_token_counts_only_during_an_upgrade(void **state)
+static void test_replay_counts_only_with_the_token_of_a_peer(void **state)
 {
-        assert_true(counts_as_replay(SAMPLES "/sync-replay-token.hex", false));
-        assert_false(counts_as_replay(SAMPLES "/sync-replay.hex", false));
-        assert_true(counts_as_replay(SAMPLES "/sync-replay.hex", true));
+        assert_true(counts_as_replay(TOKEN));
+        assert_false(counts_as_replay(TOKEN + 1));
 }
 
 int main(void)
 {
-        const struct CMUnitTest tests[] = {
-                cmocka_unit_test(test_replay_equals_the_recorded_one),
-                cmocka_unit_test(test_replay_without_a_token_counts_only_during_an_upgrade),
-                cmocka_unit_test(test_standby_waits_for_a_replay_without_gaps)};
+        const struct CMUnitTest tests[] = {cmocka_unit_test(test_replay_equals_the_recorded_one),
+                                           cmocka_unit_test(test_replay_counts_only_with_the_token_of_a_peer),
+                                           cmocka_unit_test(test_standby_waits_for_a_replay_without_gaps)};
 
         return cmocka_run_group_tests(tests, NULL, NULL);
 }

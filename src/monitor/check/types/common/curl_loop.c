@@ -197,11 +197,9 @@ CURL *probe_curl_acquire_handle(struct probe_curl_loop *c)
         curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, 0L);
         curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, 0L);
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
         /* An unresponsive name server must not block the event loop. With this option, an aborted lookup
          * abandons its resolver thread instead of waiting for it. */
         curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L);
-#endif
         return e;
 }
 
@@ -282,11 +280,9 @@ void probe_curl_set_tls_verify(CURL *easy, bool verify, const char *ca)
         if (ca == NULL)
                 return;
         curl_easy_setopt(easy, CURLOPT_CAINFO, ca);
-#if CURL_AT_LEAST_VERSION(7, 87, 0)
         /* Disable libcurl's cache of the CA file. With the cache, a change to the file would take effect only
          * after a day. */
         curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
-#endif
 }
 
 static enum probe_reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
@@ -320,9 +316,7 @@ static enum probe_reason reason_from_curl(CURL *easy, CURLcode code, int *ret_de
         case CURLE_INTERFACE_FAILED: *ret_detail = EADDRNOTAVAIL; return REASON_LOCAL_ERROR;
         case CURLE_SSL_CERTPROBLEM: /* A problem with the check's own client certificate. */
         case CURLE_SSL_CACERT_BADFILE: return REASON_LOCAL_ERROR;
-#if CURL_AT_LEAST_VERSION(7, 77, 0)
         case CURLE_SSL_CLIENTCERT: return REASON_TLS; /* The server requires a client certificate. */
-#endif
         case CURLE_FAILED_INIT:
         case CURLE_NOT_BUILT_IN:
         case CURLE_URL_MALFORMAT: *ret_detail = EINVAL; return REASON_LOCAL_ERROR;

@@ -5,7 +5,6 @@
  * verified only if the check asks for it, because a check usually addresses a server by its IP address while
  * the certificate names the site. The response is never decompressed. No compression is requested, and a body
  * that is compressed anyway is used as it is. */
-#include "base/compat/curl_compat.h"
 #include "base/parse.h"
 #include "monitor/check/probe.h"
 #include "monitor/check/types/common/curl_loop.h"
@@ -219,8 +218,8 @@ static void set_curl_options(struct probe *p)
         curl_easy_setopt(e, CURLOPT_UNIX_SOCKET_PATH, p->socket);
         curl_easy_setopt(e, CURLOPT_HAPROXYPROTOCOL, p->check->proxy_protocol ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_ERRORBUFFER, p->error);
-        curl_easy_setopt(e, CURL_OPTION_PROTOCOLS, CURL_PROTOCOLS_HTTP);
-        curl_easy_setopt(e, CURL_OPTION_REDIR_PROTOCOLS, CURL_PROTOCOLS_HTTP);
+        curl_easy_setopt(e, CURLOPT_PROTOCOLS_STR, "http,https");
+        curl_easy_setopt(e, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, p->check->redirect == HTTP_REDIRECT_FOLLOW ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
         /* Enable cookies, because some portals set a cookie in a redirect and expect it in the next request.
