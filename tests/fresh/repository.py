@@ -12,7 +12,7 @@ PRODUCT = ("bin/", "debian/", "include/", "man/", "meson", "packaging/", "src/")
 # The builder is not changed: the build writes to memory. Its path is always the same, so that ccache finds its results.
 BUILD = """mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --bind "$1" "$0/mnt"
 mount -t tmpfs build "$0/tmp"; mkdir "$0/tmp/haven"; tar -x -f "$2/source.tar" -C "$0/tmp/haven"; rm "$2/source.tar"
-echo "$3" >"$0/tmp/haven/packaging/revision.txt"
+echo "$3" >"$0/tmp/haven/packaging/revision.txt"; sed -i "1s/)/$4)/" "$0/tmp/haven/debian/changelog"
 chroot "$0" env -i -C /tmp/haven PATH=/usr/lib/ccache:/usr/sbin:/usr/bin CCACHE_DIR=/mnt CCACHE_MAXSIZE=1G \\
     DEB_BUILD_OPTIONS="noautodbgsym nostrip" DPKG_DEB_COMPRESSOR_TYPE=none DEB_CFLAGS_APPEND="-Og -g0" \\
     dpkg-buildpackage --build=binary --no-sign >"$2/build.log" 2>&1 || { tail -n 60 "$2/build.log" >&2; exit 1; }
@@ -48,12 +48,12 @@ def source_files():
     return sorted(name for name in set(listed.split("\0")) if os.path.isfile(os.path.join(ROOT, name)))
 
 
-def build_packages(release, revision, directory):
-    """Turns the directory, which has the file source.tar, into a repository."""
+def build_packages(release, revision, directory, suffix=""):
+    """Turns the directory, which has the file source.tar, into a repository. `suffix` is appended to the packages' version."""
     objects = "%s/ccache-%s" % (cache.DIRECTORY, release)
     os.makedirs(objects, exist_ok=True)
     with cache.locked("build-" + release):  # The second of two builds finds most objects in ccache.
-        run(*IDLE, "unshare", "--mount", "sh", "-ec", BUILD, builder(release), objects, directory, revision)
+        run(*IDLE, "unshare", "--mount", "sh", "-ec", BUILD, builder(release), objects, directory, revision, suffix)
     index(directory)
 
 
@@ -77,7 +77,7 @@ def haven_packages(release):
 def packages_of_commit(release, commit):
     def build(directory):
         git("archive", "-o", directory + "/source.tar", commit)
-        build_packages(release, commit, directory)
+        build_packages(release, commit, directory, "~earlier")  # The working tree can still have the same version.
 
     return cache.cached("haven-" + release, (commit, BUILD), build)
 

@@ -7,7 +7,7 @@ from lab import Lab, now, wait_for
 from shop import PAGE, Pair, ShopGuide
 from unmodified import Debian
 
-PREVIOUS = "4301bd2a"
+PREVIOUS = "55e97e63"
 SERVERS = "pidof -s mariadbd; cat /run/nginx.pid; pgrep -f '^php-fpm: master'"
 
 
@@ -17,15 +17,8 @@ class PreviousGuide(ShopGuide):
     def __init__(self, shop):
         super().__init__(shop)
         with open(shop.lab.directory + "/guide.md", "w", encoding="utf-8") as f:
-            f.write(repository.git("show", PREVIOUS + ":" + PAGE).replace("php8.2-fpm", shop.php))
+            f.write(repository.git("show", PREVIOUS + ":" + PAGE))
         self.steps = page.steps(f.name)
-
-    def hand(self, step):
-        if step.head == "readdress web1":
-            self.server["web1"].sh("sed -i s/192.168.0.111/%s/ /etc/network/interfaces" % pairing.OWN_ADDRESS)
-            self.server["web1"].address["eth0"] = pairing.OWN_ADDRESS
-        else:
-            super().hand(step)
 
 
 def wait_until_it_would_fail_over(shop):

@@ -10,9 +10,8 @@ PLAIN, CLANG = "build", "build/clang"
 # The variable by which tests find the build of a release, and the arguments of tests/earlier-release.
 RELEASES = {
     "HAVEN_EARLIER_BUILD": ["build/earlier"],
-    "HAVEN_B7287E49_BUILD": ["build/b7287e49", "b7287e49"],
-    "HAVEN_4F085434_BUILD": ["build/4f085434", "4f085434"],
-    "HAVEN_OLDER_BUILD": ["build/older", "780f060"],
+    "HAVEN_4301BD2A_BUILD": ["build/4301bd2a", "4301bd2a"],
+    "HAVEN_780F060_BUILD": ["build/780f060", "780f060"],
 }
 
 

@@ -337,12 +337,3 @@ def test_storage_fencing_that_is_added_later_frees_no_group(cluster, storage):
     c["beta"].haven("fence", "alpha", "--yes", check=False)
     wait_for(lambda: any("does not cut the power" in node.log() for node in c.running()), 30, "the fencing is refused")
     c.wait_group("web", "alpha", "unknown")
-
-
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_it_is_refused_beside_an_earlier_release(cluster):
-    c = cluster(timing=CALM)
-    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
-    c.start()
-    assert "beta runs an earlier release" in refusal(c)
-    c.haven("move", "web", "beta", node="alpha")

@@ -370,16 +370,6 @@ def test_a_unit_without_a_process_is_stopped(lab, servers):
     wait_for(lambda: s.alpha.sh("systemctl is-active rules", check=False).returncode != 0, 30, "the unit is stopped")
 
 
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_nothing_is_frozen_beside_an_earlier_release(lab, cluster):
-    s = Site(lab, cluster, startup=0)
-    s.c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
-    s.start()
-    lab.silence(s.machine)
-    s.wait_stopped()
-    assert "group-frozen" not in codes(s.alpha)
-
-
 def test_an_operator_ends_the_failover_delay(lab, cluster):
     s = Site(lab, cluster, startup=0, settings="failover-delay = 1h").start()
     s.c.power_cut("alpha")

@@ -1,6 +1,5 @@
 """Maintenance of one group, node or resource, the setting initial-state, and the restart of a resource, with real processes."""
 import json
-import os
 import signal
 
 import pytest
@@ -209,15 +208,6 @@ def test_restart_of_a_resource(cluster, tmp_path):
     (tmp_path / "broken.alpha").touch()
     assert "the restart did not complete: script fragile" in refusal(c, "restart", "fragile", "fragile")
     c.wait_group("fragile", "beta")
-
-
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_maintenance_is_refused_beside_an_earlier_release(cluster):
-    c = cluster(nodes=2, service=None, groups=[group("app", ["first"])])
-    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
-    c.start()
-    assert "run a release that supports it" in refusal(c, "maintenance", "group", "app", "on")
-    c.haven("move", "app", "beta", node="alpha")
 
 
 @pytest.mark.skipif(bool(missing("postgresql")), reason="PostgreSQL is not installed")

@@ -1,5 +1,4 @@
 """Groups that cannot be frozen: the status names the cause, and automatic tuning fits the failure timeout to their restart time."""
-import os
 from pathlib import Path
 
 import pytest
@@ -103,15 +102,6 @@ def expect_no_limit(c):
             assert speed["dead_us"] <= 1e6 and not speed.get("restart_least_us"), speed
         return now() > end
     wait_for(is_over, 10, "the reports have been exchanged")
-
-
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_an_earlier_release_keeps_the_timeout_short(lab, cluster):
-    c = make(lab, cluster, startup="4s")
-    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
-    c.start()
-    assert wait_freezing(c, False, ["alpha"])["freeze_text"].startswith("beta runs an earlier release")
-    expect_no_limit(c)
 
 
 def test_a_node_without_cgroups_is_reported(lab, cluster):

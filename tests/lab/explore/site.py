@@ -108,9 +108,7 @@ class Site:
                 "disk": "arbiter disk { device = %s/arbiter.disk }\n" % self.shared}.get(kind, kind == "etcd" and self.arbiter.arbiter())
 
     def alert_text(self):
-        """Earlier releases do not know the value `incidents`."""
-        return 'alert exec { command = "%s/notify"%s }\n%s' % (self.shared, "" if self.product else "  on = incidents",
-                                                               self.paging.pager.section if self.paging else "")
+        return 'alert exec { command = "%s/notify"  on = incidents }\n%s' % (self.shared, self.paging.pager.section if self.paging else "")
 
     def group_text(self, index, workload):
         s, is_in_cloud = self.s, self.cloud and index == 0

@@ -1,4 +1,4 @@
-"""A pair with a database and a mirror is upgraded from an earlier release while its clients write."""
+"""A pair with a database and a mirror is upgraded from the previous release while its clients write."""
 import filecmp
 import os
 
@@ -11,6 +11,7 @@ from explore.trial import Trial, Violation
 from lab import now
 from lab.server import installed
 from lab.tools import run
+from lab.upgrades import earlier_build
 
 pytestmark = [pytest.mark.memory, pytest.mark.timing]
 
@@ -24,17 +25,14 @@ def replaced_programs(machine):
     return found
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("engine, order", [("mariadb", ["beta", "alpha"]), ("postgresql", ["alpha", "beta"])],
                          ids=["mariadb-standby-first", "postgresql-active-first"])
-def test_no_request_fails(lab, engine, order, variable):
+def test_no_request_fails(lab, engine, order):
     s = {**{name: values[0] for name, values in scenario.SETTINGS.items()}, "timing": "profile = auto", "check": "default",
          "workloads": [engine, "mirror"]}
-    if variable not in os.environ:
-        pytest.skip(variable + " does not name the build of an earlier release")
     if missing(s):
         pytest.skip(missing(s))
-    site = Site(lab, s, os.environ[variable])
+    site = Site(lab, s, earlier_build())
     trial, core = Trial(site), "/usr/local/libexec/haven/haven-core"
     try:
         site.start()

@@ -23,11 +23,15 @@ def release(name):
     return os.path.join(os.path.dirname(havend_program()), name)
 
 
-def earlier_havend(variable):
-    """havend of the earlier release whose build the variable names. Skips the test if the variable is not set."""
+def earlier_build(variable="HAVEN_EARLIER_BUILD"):
+    """The build directory that the variable names, by default that of the previous release. Skips the test without it."""
     if variable not in os.environ:
         pytest.skip(variable + " does not name the build of an earlier release")
-    return os.path.abspath(os.path.join(os.environ[variable], "bin", "havend"))
+    return os.path.abspath(os.environ[variable])
+
+
+def earlier_havend(variable="HAVEN_EARLIER_BUILD"):
+    return os.path.join(earlier_build(variable), "bin", "havend")
 
 
 def programs():

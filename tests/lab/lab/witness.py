@@ -23,6 +23,7 @@ class Witness:
         self.config = os.path.join(self.machine.directory, "witness.conf")
         self.clusters = {}
         self.wrap = []  # a command that becomes havend, such as env(1) with variables
+        self.program = havend_program()
         self.daemon = None
         lab.witnesses.append(self)
 
@@ -36,7 +37,7 @@ class Witness:
 
     def start(self):
         os.makedirs(self.run_dir, exist_ok=True)
-        self.daemon = self.machine.serve("havend", *self.wrap, havend_program(), "--witness", "-c", self.config, "-f",
+        self.daemon = self.machine.serve("havend", *self.wrap, self.program, "--witness", "-c", self.config, "-f",
                                          "--run-dir", self.run_dir, "--state-dir", self.state_dir)
         wait_for(lambda: self.status() is not None, 30, lambda: "the witness to answer\n" + self.daemon.output())
 

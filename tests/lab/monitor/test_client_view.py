@@ -111,10 +111,9 @@ def test_group_stays_while_clients_pass_a_firewall_that_excludes_the_nodes(lab, 
     assert c.owner("web") == "alpha" and not problems(c["alpha"].status(), "group-unreachable")
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("earlier", ["alpha", "beta"])
-def test_nodes_of_two_releases_report_only_a_real_difference(cluster, earlier, variable):
-    c = start(cluster, CHECK, prepare=EXCLUDE_NODES, programs={earlier: earlier_havend(variable)})
+def test_nodes_of_two_releases_report_only_a_real_difference(cluster, earlier):
+    c = start(cluster, CHECK, prepare=EXCLUDE_NODES, programs={earlier: earlier_havend()})
     sh(c, "beta", "ip route del default")
     wait_problem(c, "route-missing", node="beta")
     status = c["alpha"].status()

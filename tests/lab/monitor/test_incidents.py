@@ -381,12 +381,11 @@ def test_restart_in_place_is_one_mail(lab, cluster, post):
     assert received() == ["down group-broken web", "up group-restarted web"]
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("old_node_leads", [True, False])
-def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_leads, variable):
+def test_failures_are_reported_beside_an_earlier_release(lab, cluster, old_node_leads):
     program, received = recorder(lab, "program", None)
     c = cluster(service="process", extra=program)
-    c["beta"].program = earlier_havend(variable)
+    c["beta"].program = earlier_havend()
     start(c)
     wanted, other = ("beta", "alpha") if old_node_leads else ("alpha", "beta")
     if leader(c) != wanted:

@@ -10,11 +10,11 @@ import pytest
 
 from lab import Asker, Prober, now, wait_for
 from lab.gate import CLSACT_ONLY, HAS_TCX, in_clsact, in_tcx
-from lab.haven import NO_DEATH, group_text, havend_program
+from lab.haven import NO_DEATH, group_text
 from lab.host import require_packet_filters
 from lab.probe import LATE
 from lab.tools import run
-from lab.upgrades import install, programs, release
+from lab.upgrades import earlier_build, install, programs, release
 
 pytestmark = pytest.mark.memory
 DEAD = {"dead": "2s"}  # from here on another node may take over
@@ -379,24 +379,18 @@ def test_excluded_interfaces_get_no_filter(cluster):
 
 
 @needs_tcx
-@pytest.mark.parametrize("earlier", ["clsact", "release"])
-def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab, earlier):
+def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab):
     """The earlier havend is killed, and leaves its filter in clsact."""
-    if earlier == "release" and "HAVEN_OLDER_BUILD" not in os.environ:
-        pytest.skip("HAVEN_OLDER_BUILD does not name the build of release 780f060")
     c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
     alpha = c["alpha"]
-    if earlier == "release":
-        alpha.program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
-    else:
-        alpha.wrap = CLSACT_ONLY
+    alpha.wrap = CLSACT_ONLY
     c.start()
     c.guard.allow(*SHUT)
     assert len(in_clsact(alpha.machine, "lo", "front", "back")) == 6
     stop_still(alpha, "stopped")
     alpha.kill_all()
     c.wait_group("web", "beta")
-    alpha.program, alpha.wrap = havend_program(), []
+    alpha.wrap = []
     alpha.start()
     c.wait_well()
     needs_gate(c)
@@ -410,21 +404,19 @@ def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab, e
 
 
 @needs_tcx
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 @pytest.mark.timing
 def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
     c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
     alpha = c["alpha"]
     alpha.program = os.path.join(alpha.machine.directory, "bin", "havend")
     os.makedirs(os.path.dirname(alpha.program))
-    earlier = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main")
+    earlier = os.path.join(earlier_build(), "bin")
     names = [name for name in programs() if os.path.exists(os.path.join(earlier, name))]
     for name in names:
         install(alpha, name, os.path.join(earlier, name))
     c.start()
     c.guard.allow(*SHUT)
     crowd = Crowd(c, lab)
-    assert len(in_clsact(alpha.machine, "lo", "front", "back")) == 6
     for name in names:
         install(alpha, name, release(name))
     before = now()
@@ -432,7 +424,6 @@ def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
     wait_for(lambda: len(in_tcx(alpha.machine, "lo", "front", "back")) == 6, 10, "the filter is in TCX")
     assert gate_of(c, "alpha")["state"] == "in-force"
     assert crowd.client.noticed(before, c.wait_quiet(crowd.client, 0.3)) == []
-    assert len(pieces(alpha.machine)[1]) == 3, "removing a qdisc drops packets"
     still, go_on = stop_still(alpha, "stopped")
     crowd.front.wait_answer("beta", after=still)
     assert crowd.last_of_alpha() < crowd.front.first("beta", after=still)

@@ -497,9 +497,8 @@ def test_large_number_of_connections_is_shown_as_a_lower_bound(lab, cluster):
     close(old + [listener])
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
-def test_connections_are_kept_to_and_from_a_node_of_the_earlier_release(lab, cluster, variable):
-    earlier = earlier_havend(variable)
+def test_connections_are_kept_to_and_from_a_node_of_the_earlier_release(lab, cluster):
+    earlier = earlier_havend()
     s = Site(lab, cluster)
     beta = s.c["beta"]
     beta.stop()

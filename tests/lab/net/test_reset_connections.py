@@ -13,7 +13,7 @@ from clouds import Site as CloudSite
 from lab import sleep, wait_for
 from lab.files import program
 from lab.haven import NAMES, haven_program
-from lab.health import problems, wait_cleared, wait_healthy, wait_problem
+from lab.health import wait_cleared, wait_healthy, wait_problem
 from lab.nodes import lay_cable
 from lab.routing import PROGRAMS, VIP, VIP6, RoutedNetwork
 from lab.rtnl import enter_namespace
@@ -489,20 +489,6 @@ def test_lists_are_exchanged_with_the_previous_release(lab, cluster, earlier):
     wait_known(s.c["beta"], connections)
     s.fail_over(connections)
     wait_released(connections)
-
-
-@pytest.mark.skipif("HAVEN_B7287E49_BUILD" not in os.environ, reason="HAVEN_B7287E49_BUILD does not name the build of that release")
-def test_an_earlier_release_gets_no_list_and_raises_no_problem(lab, cluster):
-    s = Site(lab, cluster, nodes=3, start=False)
-    s.c["gamma"].program = os.path.join(os.environ["HAVEN_B7287E49_BUILD"], "bin/havend")
-    add_rule(s.c.machine("gamma"), "input", LISTS + "counter")
-    s.start()
-    connections = s.connect()
-    wait_known(s.c["beta"], connections)
-    assert not problems(wait_healthy(s.c))
-    s.fail_over(connections)
-    wait_released(connections)
-    assert "counter packets 0 " in s.c.machine("gamma").run("nft", "list", "ruleset").stdout
 
 
 @pytest.mark.simulated

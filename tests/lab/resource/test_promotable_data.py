@@ -1,5 +1,4 @@
 """Promotable agents keep their data through crashes and switchovers."""
-import os
 import pathlib
 import re
 import sys
@@ -12,6 +11,7 @@ from lab.events import told
 from lab.health import problems, wait_cleared, wait_problem
 from lab.seed import ROUNDS
 from lab.status import resource
+from lab.upgrades import earlier_build
 from ocf_agents import needs_agents
 from promotable_pair import (ADDRESS, FORKS, GROUP, PAIR, REDIS, REDIS_SETUP, VIP, calls, check_switchovers, fill, move, needs_forks,
                              needs_redis, other, read_keys, redis, start_pair, start_redis, wait_replica)
@@ -326,13 +326,10 @@ def test_printed_remedy_promotes_a_redis_replica_that_misses_the_last_write(star
 
 
 @needs_redis
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD", "HAVEN_4F085434_BUILD"])
-def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start, variable):
-    if variable not in os.environ:
-        pytest.skip(variable + " does not name the build of an earlier release")
+def test_redis_moves_to_and_from_a_node_of_an_earlier_release(start):
     earlier = ("[ $(hostname) != beta ] || printf '[Service]\\nExecStart=\\nExecStart=%s/bin/havend -f -c /etc/haven/haven.conf\\n' "
                ">/etc/systemd/system/havend.service.d/earlier.conf; systemctl daemon-reload")
-    c = start(GROUP % REDIS, REDIS_SETUP + earlier % os.path.abspath(os.environ[variable]))
+    c = start(GROUP % REDIS, REDIS_SETUP + earlier % earlier_build())
 
     def wait_copied(name):
         wait_for(lambda: "master_link_status:up" in redis(c[name], "info replication") and redis(c[name], "dbsize") == "100", 60, name)

@@ -145,10 +145,9 @@ def test_a_database_stays_writable_while_its_service_starts_nowhere(request, lab
     shop.check_no_database_failure()
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("earlier", ["alpha", "beta"])
-def test_a_service_that_starts_nowhere_recovers_beside_an_earlier_release(request, lab, earlier, variable):
-    shop = Shop(request, lab, "postgresql", {earlier: earlier_havend(variable)})
+def test_a_service_that_starts_nowhere_recovers_beside_an_earlier_release(request, lab, earlier):
+    shop = Shop(request, lab, "postgresql", {earlier: earlier_havend()})
     writer = shop.writer(shop.c.address)
     (shop.directory / "broken").touch()
     shop.get("alpha", "/exit")

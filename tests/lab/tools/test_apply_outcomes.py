@@ -134,19 +134,6 @@ def test_a_node_is_removed_by_one_command(site):
     assert c.app() == before
 
 
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_a_node_of_an_earlier_release_prevents_a_change(site):
-    c = site()
-    c["beta"].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
-    c.start()
-    before, key = c.app(), c.read("alpha", KEY)
-    for done in c.apply("alpha", c.marked(1), check=False), c.run("alpha", "rotate-key", check=False):
-        assert done.returncode == 1 and "node beta:" in done.stderr and "a release with 'haven apply'" in done.stderr, done.stderr
-    done = c.apply("beta", c.marked(1), check=False)
-    assert done.returncode == 1 and "the running havend is of an earlier release" in done.stderr, done.stderr
-    assert c.is_unchanged() and c.app() == before and c.read("alpha", KEY) == c.read("beta", KEY) == key
-
-
 def test_a_reload_that_fails_after_the_check_is_reverted_everywhere(site):
     c = site()
     c.start()
@@ -285,18 +272,16 @@ def test_a_change_that_repairs_the_other_node_may_move_the_group_there(site):
     assert c.owner("web") == "beta"
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD"])
 @pytest.mark.parametrize("earlier", [["beta"], ["alpha"], ["alpha", "beta"]], ids="+".join)
-def test_a_change_is_applied_beside_the_previous_release(site, earlier, variable):
+def test_a_change_is_applied_beside_the_previous_release(site, earlier):
     """The command on alpha is always of this release."""
     c = site()
     for name in earlier:
-        c[name].program = earlier_havend(variable)
+        c[name].program = earlier_havend()
     c.start()
     c.run("alpha", "standby", "--wait", "beta")
     on_beta = c.text.replace("{alpha, beta}", "{beta}")
-    if len(earlier) == 1:
-        assert "on beta: in standby" in c.apply("alpha", on_beta, check=False).stderr
+    assert "on beta: in standby" in c.apply("alpha", on_beta, check=False).stderr
     c.run("alpha", "online", "--wait", "beta")
     assert "group web moves " in c.apply("alpha", on_beta).stdout and c.owner("web") == "beta"
 

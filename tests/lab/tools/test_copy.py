@@ -248,8 +248,8 @@ def test_copies_to_and_from_an_earlier_release(cluster):
     s.copy("--yes", "--force", node="beta")
     assert s.equal()
     s.sh("alpha", "echo >>app/server; setcap cap_net_bind_service=ep app/server")
-    assert "cannot keep the file capabilities of /mnt/app/server" in s.copy("--yes", status=1)
-    assert "would lose its file capabilities" in s.copy("--yes", "--force", node="beta", status=1)
+    s.copy("--yes")
+    assert s.equal()
     assert s.sh("alpha", "getcap app/server") == s.sh("beta", "getcap app/server") != ""
     s.haven("move", "web", "beta")
     s.haven("move", "web", "alpha")

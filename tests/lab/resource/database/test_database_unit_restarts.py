@@ -286,7 +286,8 @@ def test_unit_works_during_a_rolling_upgrade(lab, servers, engine):
     s.wait_replaced("beta", running)
     install("alpha")
     s.sh("alpha", "haven restart")
-    wait_for(lambda: "haven-data" in s.sh("alpha", "systemctl show -P ReadWritePaths UNIT"), 60, "the new haven-data runs", 0.3)
+    wait_for(lambda: s.sh("alpha", "readlink /proc/$(pidof -s haven-data)/exe || true").strip().endswith("/haven-data"), 60,
+             "the new haven-data runs", 0.3)
     s.wait_redundant()
     s.sh("alpha", "systemctl restart UNIT\n" + s.write_once)
     assert s.roles()[0] == "alpha"

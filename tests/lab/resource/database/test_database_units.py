@@ -10,14 +10,12 @@ from database_pair import Pair
 from databases_haven import GROUP
 from lab import health, now, wait_for
 from lab.alerts import AFTERMATH, recorder
-from lab.server import install_haven
 from lab.watched import quiet_for
 from packaged_databases import OPTIONS, PACKAGES, Site
 from slow_recovery import HOLD, SLOW_RECOVERY, assert_survives
 
 pytestmark = pytest.mark.memory
 every_engine = pytest.mark.parametrize("engine", list(PACKAGES))
-EARLIER = os.environ.get("HAVEN_B7287E49_BUILD")  # That release starts the servers outside their units.
 
 
 @contextlib.contextmanager
@@ -279,26 +277,6 @@ def test_mariadb_has_the_settings_of_its_unit_and_follows_its_package(lab, serve
     assert s.sh("beta", "mariadb -Ne 'select @@read_only'") == "1"
     s.c.haven("move", GROUP, "beta")
     s.check()
-
-
-@every_engine
-@pytest.mark.skipif(not EARLIER, reason="HAVEN_B7287E49_BUILD does not name the build of that release")
-def test_server_of_an_earlier_release_moves_into_its_unit(lab, servers, engine):
-    s = Site(lab, servers, engine, product=os.path.abspath(EARLIER))
-    running, files = [s.servers(name) for name in s.c.nodes], s.data_files()
-    for name, server in s.c.server.items():
-        server.sh("rm /usr/local/*bin/haven* /usr/local/libexec/haven/*")
-        install_haven(server.root)
-        server.sh("systemctl daemon-reload; haven restart")
-        wait_for(lambda: "haven-unit" in s.sh(name, "systemctl show -P ExecStart UNIT"), 60, "haven controls the unit", 0.3)
-        assert server.sh("systemctl restart " + s.unit, check=False).returncode != 0
-        wait_for(lambda: "haven database restart shop" in s.sh(name, "journalctl -u UNIT"), 30, "the journal has the remedy", 0.2)
-        assert engine == "postgresql" or server.sh("test -S /run/mysqld/mysqld.sock")
-    s.wait_redundant()
-    assert [s.servers(name) for name in s.c.nodes] == running
-    s.c.haven("database", "restart", GROUP, timeout=400)
-    s.check()
-    assert s.data_files() == files, "a node has taken a full copy"
 
 
 @every_engine

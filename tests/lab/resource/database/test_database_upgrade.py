@@ -1,4 +1,4 @@
-"""A whole cluster of an earlier release is upgraded node by node while clients write to its database."""
+"""A whole cluster of the previous release is upgraded node by node while clients write to its database."""
 import glob
 import os
 
@@ -6,32 +6,27 @@ import pytest
 
 from databases_haven import ENGINES, GROUP, DatabaseStorm, missing
 from lab.snapshots import was_recognized
-from lab.upgrades import install, programs, release, restart
+from lab.upgrades import earlier_build, install, programs, release, restart
 
-# Where each build has its programs.
-RELEASES = {"HAVEN_EARLIER_BUILD": "bin", "HAVEN_B7287E49_BUILD": "bin", "HAVEN_4F085434_BUILD": "bin", "HAVEN_OLDER_BUILD": "src/*"}
 pytestmark = pytest.mark.memory
 
 
-def install_earlier_release(node, variable):
+def install_earlier_release(node):
     node.program = os.path.join(node.machine.directory, "bin", "havend")
     os.makedirs(os.path.dirname(node.program))
     for name in programs():
-        for path in glob.glob(os.path.join(os.environ[variable], RELEASES[variable], name)):
+        for path in glob.glob(os.path.join(earlier_build(), "bin", name)):
             install(node, name, path)
 
 
-@pytest.mark.parametrize("variable", list(RELEASES))
 @pytest.mark.parametrize("engine", list(ENGINES))
-def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine, variable):
-    if variable not in os.environ:
-        pytest.skip(variable + " does not name the build of an earlier release")
+def test_a_rolling_upgrade_keeps_the_primary_and_every_write(lab, engine):
     if missing(engine):
         pytest.skip(missing(engine))
     site = DatabaseStorm(lab, engine, seed=1)
     c = site.cluster
     for node in c.nodes.values():
-        install_earlier_release(node, variable)
+        install_earlier_release(node)
     try:
         site.start()
         site.wait_whole()

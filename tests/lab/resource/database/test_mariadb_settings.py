@@ -15,6 +15,7 @@ from lab import wait_for
 from lab.haven import group_text, haven_program, havend_program
 from lab.health import wait_cleared, wait_healthy, wait_problem
 from lab.tools import build, run
+from lab.upgrades import earlier_havend
 from lab.witness import Witness
 
 pytestmark = [pytest.mark.memory, pytest.mark.skipif(bool(data_mariadb.lacking()), reason=data_mariadb.lacking() or "-")]
@@ -297,12 +298,11 @@ def test_mysql_is_refused(group, version, product):
     assert "OCF agent heartbeat:mysql" in alpha.seen["text"] and glob.glob(alpha.data + "/*") == before
 
 
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
 @pytest.mark.parametrize("old", NODES)
 def test_replication_with_an_earlier_release(lab, cluster, old):
     """beta gets its data, and with it the accounts, from a node of the other release."""
     d = Installation(lab, cluster, "skip-name-resolve\n")
-    d.c[old].program = os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")
+    d.c[old].program = earlier_havend()
     lab.machines["beta"].run("install", "-d", "-o", "mysql", "/srv/data")
     orders = []
 
@@ -312,6 +312,7 @@ def test_replication_with_an_earlier_release(lab, cluster, old):
         orders.append((len(orders),))
         d.sql(primary, "insert into shop.orders values (%d)" % orders[-1])
         wait_for(lambda: all(list(d.sql(name, "select n from shop.orders")) == orders for name in NODES), WAIT, "the row is replicated")
+        assert all(host != "%" for name in NODES for _, host in d.sql(name, ACCOUNTS))
 
     d.c.start(wait=False)
     replicates_from("alpha")
@@ -323,7 +324,6 @@ def test_replication_with_an_earlier_release(lab, cluster, old):
     d.c[old].start()
     wait_healthy(d.c)
     replicates_from(d.c.owner("db"))
-    wait_for(lambda: all(host != "%" for name in NODES for _, host in d.sql(name, ACCOUNTS)), WAIT, "the accounts are restricted")
     other = NODES[d.c.owner("db") == "alpha"]
     d.c.move_when_fit("db", other)
     replicates_from(other)

@@ -108,27 +108,3 @@ def test_a_file_that_cannot_be_copied_is_named(cluster):
                                     "No space left" in p["cause"]], "the full disk is named", None, PATIENCE)
     s.sh("alpha", "rm ../filler")
     wait_healthy(s.c)
-
-
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_busy_files_during_a_rolling_upgrade(cluster):
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")})
-
-    def write_on(node, until):
-        writer = write(s, node, 0.03)
-        until(writer)
-        writer.kill()
-        return committed(writer, time.monotonic())
-
-    def wait_counts(node, due):
-        wait_for(lambda: all(kept >= number for kept, number in zip(counts(s, node), due)), PATIENCE, s.texts, 0.3)
-
-    wait_counts("beta", write_on("alpha", lambda _: watch_updates(s, "beta", 3)))
-    s.c.move_when_fit("site", "beta")
-
-    # The earlier release sends the WAL as a file. This release merges it when it becomes the primary.
-    due = write_on("beta", lambda writer: wait_for(lambda: writer.output().count("\n") > 20, PATIENCE, "beta has commits"))
-    assert "shop-wal.db-wal" in s.wait_alike("beta")
-    s.c.move_when_fit("site", "alpha")
-    wait_for(lambda: "shop-wal.db-wal" not in s.files("beta"), PATIENCE, s.texts, 0.3)
-    wait_counts("beta", due)

@@ -9,6 +9,7 @@ import time
 import pytest
 
 from lab import wait_for
+from lab.upgrades import earlier_havend
 
 from mirror_site import PATIENCE, WWW, Site
 
@@ -206,11 +207,8 @@ def test_a_new_file_passes_a_touch(cluster):
     assert order.st_ctime_ns < film.st_ctime_ns
 
 
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD", "HAVEN_4F085434_BUILD"])
-def test_commits_and_overwrites_beside_the_previous_release(cluster, variable):
-    if variable not in os.environ:
-        pytest.skip(variable + " does not name the build of an earlier release")
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ[variable], "bin/havend")})
+def test_commits_and_overwrites_beside_the_previous_release(cluster):
+    s = Site(cluster, settings="loss = 5m", programs={"beta": earlier_havend()})
     s.sh("alpha", create_database("shop.db", "WAL") + "head -c 31M /dev/urandom >image")
     s.wait_alike("alpha")
     for primary, replica in [("alpha", "beta"), ("beta", "alpha")]:

@@ -1,5 +1,4 @@
 """A group stays with a database that its mirror skips."""
-import os
 import re
 
 import pytest
@@ -18,7 +17,6 @@ DATABASE_GROUP = """group db {
     postgresql main { data = %s/db }
 }
 """ % WWW
-EARLIER = os.path.join(os.environ.get("HAVEN_EARLIER_BUILD", ""), "bin/havend")
 
 
 def site_with_database(cluster, layout="postgresql", path="db", **more):
@@ -101,13 +99,3 @@ def test_database_of_another_resource_prevents_no_failover(cluster):
     s.mirror("alpha", "wait")
     s.c.power_cut("alpha")
     s.c.wait_group("site", "beta", names=["beta"], timeout=PATIENCE)
-
-
-@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
-def test_replica_of_an_earlier_release_replicates_but_gets_no_switchover(cluster):
-    s = site_with_database(cluster, programs={"beta": EARLIER})
-    health.wait_problem(s.c, "mirror-path-skipped", node="alpha")
-    s.sh("alpha", "echo new >upload")
-    wait_for(lambda: "upload" in s.files("beta"), PATIENCE, s.texts, 0.2)
-    assert s.haven("alpha", "move", "site", "beta", check=False).returncode == 1
-    assert (s.group("alpha")["state"], s.group("alpha")["node"]) == ("started", "alpha")

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from lab import wait_for
+from lab.upgrades import earlier_havend
 from mirror_site import PATIENCE, WWW, Site
 
 MIB = 1 << 20
@@ -45,23 +46,8 @@ def test_a_file_that_is_sent_while_it_is_open_arrives_intact(cluster, fs):
     assert not s.quarantined("beta")
 
 
-@pytest.mark.skipif("HAVEN_OLDER_BUILD" not in os.environ, reason="HAVEN_OLDER_BUILD does not name the build of release 780f060")
-def test_large_files_during_a_rolling_upgrade(cluster):
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ["HAVEN_OLDER_BUILD"], "src/main/havend")})
-    for primary in ("alpha", "beta"):
-        if primary != "alpha":
-            s.c.move_when_fit("site", primary)
-        with open(s.c.machine(primary).path(WWW + "/" + primary), "wb") as f:
-            write_mixture(f)
-        assert primary in s.wait_alike(primary)
-        overwrite_parts(s, primary, primary)
-
-
-@pytest.mark.parametrize("variable", ["HAVEN_EARLIER_BUILD", "HAVEN_B7287E49_BUILD", "HAVEN_4F085434_BUILD"])
-def test_uploads_and_switchovers_beside_the_previous_release(cluster, variable):
-    if variable not in os.environ:
-        pytest.skip(variable + " does not name the build of an earlier release")
-    s = Site(cluster, settings="loss = 5m", programs={"beta": os.path.join(os.environ[variable], "bin/havend")})
+def test_uploads_and_switchovers_beside_the_previous_release(cluster):
+    s = Site(cluster, settings="loss = 5m", programs={"beta": earlier_havend()})
     for number, (primary, replica) in enumerate([("alpha", "beta"), ("beta", "alpha"), ("alpha", "beta")]):
         if number:
             s.c.move_when_fit("site", primary)

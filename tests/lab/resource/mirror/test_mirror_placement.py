@@ -11,9 +11,6 @@ from lab.haven import haven_program
 
 from mirror_site import PATIENCE, WWW, Site
 
-EARLIER = os.path.join(os.environ.get("HAVEN_4F085434_BUILD", ""), "bin/havend")
-needs_earlier = pytest.mark.skipif("HAVEN_4F085434_BUILD" not in os.environ,
-                                   reason="HAVEN_4F085434_BUILD does not name the build of that release")
 CONF = "/mnt/conf"
 # Adds a synced file twenty times a second, as a service of the group, and lists each in a file that all nodes share.
 WRITER = """
@@ -180,26 +177,6 @@ def test_two_of_three_nodes_wait_for_the_last_primary(cluster):
     wait_for(lambda: re.search("outdated|newer files", s.text("alpha")), PATIENCE, s.texts, 0.3)
     s.c.power_on("beta")
     wait_for(lambda: all("order" in s.files(name) for name in s.names), PATIENCE, s.texts, 0.3)
-
-
-@needs_earlier
-def test_newer_files_on_an_earlier_release_stay_until_an_operator_decides(cluster):
-    s = Site(cluster, programs={"beta": EARLIER})
-    diverge(s)
-    wait_for(lambda: divergence(s, "alpha"), PATIENCE, s.texts, 0.3)
-    assert "order" in s.files("beta")
-    follow_remedy(s, "alpha", "alpha", "--accept-loss")
-    assert "letter" in s.wait_alike("alpha")
-
-
-@needs_earlier
-def test_newer_files_are_kept_from_a_primary_of_an_earlier_release(cluster):
-    s = Site(cluster, programs={"alpha": EARLIER})
-    diverge(s)
-    follow_remedy(s, "beta", "beta", "--accept-loss")
-    follow_remedy(s, "beta", "beta", "move")
-    wait_owner(s, "beta")
-    assert "order" in s.wait_alike("beta")
 
 
 def test_failure_timeout_is_not_replication_lag(cluster):

@@ -3,8 +3,6 @@ import os
 import re
 import time
 
-import pytest
-
 from lab import health, wait_for
 
 from mirror_site import PATIENCE, WWW, Site
@@ -92,19 +90,6 @@ def test_restore_refuses_a_quarantine_that_another_user_can_write(cluster):
     done = s.mirror("alpha", "restore", WWW, check=False)
     assert done.returncode == 1 and "another user could have changed" in done.stderr
     assert "page" not in s.files("alpha")
-
-
-@pytest.mark.skipif("HAVEN_4F085434_BUILD" not in os.environ, reason="HAVEN_4F085434_BUILD does not name the build of that release")
-@pytest.mark.parametrize("earlier", ["alpha", "beta"])
-def test_deleted_files_are_restored_beside_an_earlier_release(cluster, earlier):
-    s = Site(cluster, programs={earlier: os.path.join(os.environ["HAVEN_4F085434_BUILD"], "bin/havend")})
-    s.mirror("alpha", "wait")
-    s.sh("alpha", "rm index.html")
-    s.mirror("alpha", "wait")
-    assert s.mirror("alpha", "restore", "--quarantined", WWW, check=False).returncode == 1
-    assert not s.files("alpha")
-    s.mirror("alpha", "restore", WWW)
-    assert list(s.wait_alike("alpha")) == ["index.html"]
 
 
 def test_files_that_a_power_cut_has_left_empty_are_not_quarantined(cluster):
