@@ -116,7 +116,7 @@ The kernel cannot change the server of a persistent client on a standby director
 of a server that has had weight 0: when the server returns to service, and before a switchover, which takes about two seconds longer. After
 a failover during a drain, the scheduler chooses a server again for each client that had left the drained server.
 
-haven ignores the messages of other clusters' directors while all online nodes of the group run this release. The kernel's own protocol has
+haven ignores the messages of other clusters' directors, except just after a node of the group has started. The kernel's own protocol has
 no authentication, and adds every connection that arrives with the same *sync-id*.
 
 A connection that the new director does not know is reset. With the scheduler *sh* or *mh*, it survives if both directors happen to choose

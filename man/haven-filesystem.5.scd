@@ -141,7 +141,7 @@ these reservations.
 - A node that loses its reservation stops the group immediately.
 - If the group stops while an unresponsive node might have the disk mounted, the disk stays reserved until that node has rejoined, is
   confirmed to be off, or the group starts again.
-- Change *guard* only while the group is stopped, and all nodes run a release that supports the new value.
+- Change *guard* only while the group is stopped.
 
 haven never preempts the reservation of a machine outside the cluster. The start fails instead, and the error shows that machine's key.
 

@@ -76,8 +76,8 @@ order.
 	Whether haven resets the TCP connections that a failover, a restart or the removal of a real server has broken, so that clients that
 	wait for a response reconnect at once. The active node sends the connections to the group's virtual IPs, up to 262,144, to the other
 	nodes within 250 ms. The new node resets them when the service is ready, and logs their number. Connections that can continue are left
-	alone: those that are kept or resumed, and those that a director or conntrackd has taken over. Nodes with an earlier release do not take
-	part. Tracking can cost a very busy service 6% of its throughput. Default: yes.
+	alone: those that are kept or resumed, and those that a director or conntrackd has taken over.
+	Tracking can cost a very busy service 6% of its throughput. Default: yes.
 
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
@@ -101,7 +101,7 @@ order.
 	there, or its standby or a failed readiness check has ended.
 
 	With *yes*, a failure record excludes its node, and only *haven clear* or *forgive* removes the record. The same applies with
-	*on-failure = stop*, and while any node runs a release before 0.4.0. Default: no.
+	*on-failure = stop*. Default: no.
 
 *exclusive* = *address*|*data*
 	What must never be active on two nodes at once. With *address*, the group's services can briefly run on both. With *data*, as for a
@@ -222,8 +222,7 @@ directories above it must not be symbolic links.
 While a node lacks a file that the active node has in these paths, it gets the group only in a failover or a shutdown. *haven move*,
 *standby* and *drill* first compare the present files, and are refused without *--force*. An automatic failback waits; for that, the nodes
 compare the names of their files every 10s, and when a node returns. The same holds if a path cannot be read or exceeds the limit of
-entries. Backup files, different contents, and paths whose *same-path-differs* is in *accept* prevent no move. Nor does a node of an earlier
-release.
+entries. Backup files, different contents, and paths whose *same-path-differs* is in *accept* prevent no move.
 
 *haven copy* lists the differences in the given paths, or in all, asks, and makes the other nodes equal to this one. It also removes files
 that this node lacks, with the exception under *--yes*. The command shows changed lines only of files that every user can read on both
@@ -240,7 +239,6 @@ The command changes nothing in these cases:
 - A directory that it must remove contains an ignored file.
 - A directory above the path protects the files on this node, but not on the other.
 - The owner of a file does not exist on the other node, or is an ID that has a name only there.
-- A node of an earlier release would drop capabilities or labels, or cannot rule out the two previous cases.
 
 *--dry-run*
 	Only shows the differences.
@@ -288,7 +286,7 @@ also has *optional = yes*. The same resources accept both settings, and a failed
 A group prefers a node that has an interface with a carrier for each of its addresses, and moves to such a node regardless of *failback*. If
 there is none, the node that lacks the fewest addresses runs the group, provided that it can serve one address of the group or of a group
 that *with* links to it. The other addresses are added when their interface returns. Until then, the problem *interface-down* or
-*interface-missing* names them. While any node runs a release before 0.4.0, the group starts only on a node with all interfaces.
+*interface-missing* names them.
 
 # CAPACITY AND PLACEMENT
 

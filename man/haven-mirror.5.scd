@@ -216,8 +216,7 @@ name that is not printable UTF-8, *path* has a printable form and *path_hex* the
 
 	To restore a quarantined file, or any file with *--force*, haven stops the resources after the mirror and the groups that start after its
 	group on that node. Addresses, mirrors and databases stay up. The resources start again when the restore ends, is interrupted or stalls
-	for a minute. In maintenance, such a restore is refused until you have stopped them. *--force* is also refused by a primary that runs
-	0.5.0 or earlier.
+	for a minute. In maintenance, such a restore is refused until you have stopped them.
 
 	The command fails if nothing was restored, if any file could not be restored or was not kept, if a node did not answer, or if the
 	resources did not start again. The JSON members are *path*, *node*, *state* (*restored*, *exists*, *skipped* or *failed*), *reason* and
@@ -423,7 +422,7 @@ its content is not replicated. A mismatch has one of these states:
 	backup. To accept the content as it is, copy the file on the primary and rename the copy to the original name.
 
 *unrecorded*
-	The checksums of btrfs prove that the file is intact, so the manifest is wrong (see _upgrading-old.md_). A primary replicates the file
+	The checksums of btrfs prove that the file is intact, so the manifest is wrong (see _upgrading.md_). A primary replicates the file
 	again. A replica probably has the correct version from its time as the primary, so the scrub leaves it. Copy that version to the
 	primary, or replace it with *haven mirror verify --repair*.
 
@@ -503,7 +502,7 @@ Replicate the database with a resource of *haven-databases*(5) outside the mirro
 *haven files --accept-loss* _DIRECTORY_ on another node starts the group without the database.
 
 A directory that another resource replicates or mounts prevents no failover. Neither does an excluded one, so exclude a database only if
-something else provides it on every node. A node that runs 0.5.0 or earlier gets no switchover, but still takes over after a failure.
+something else provides it on every node.
 
 # VIRTUAL MACHINES
 

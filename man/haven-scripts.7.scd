@@ -19,7 +19,7 @@ when it ends, even if it has failed. If the command line cannot be parsed, no JS
 
 *changed*
 	True if the command has changed something or might have; false for a query, a refusal, or a state that was already in effect. The value
-	is always true for a state with a time limit, and for any command that an older havend accepts. A command can fail with *changed* true,
+	is always true for a state with a time limit. A command can fail with *changed* true,
 	for example after a timeout.
 
 *text*, *messages*

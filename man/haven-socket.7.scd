@@ -108,8 +108,8 @@ the groups might still be stopping or starting. If the requested state was alrea
 |  admin
 :  operation, [for]; used internally by *haven-apply*(8)
 
-*for* is a duration such as "2h"; in *reload*, it is that of *--confirm*. *on*, *accept_loss* and *force* are Boolean. An
-earlier release, whose responses lack *takes_force*, refuses *force*. *who* names the person who
+*for* is a duration such as "2h"; in *reload*, it is that of *--confirm*. *on*, *accept_loss* and *force* are Boolean.
+The member *takes_force* of the status is always true. *who* names the person who
 gives the command, *about* a watched service such as "web:http", and *server* a real server's address with an optional port.
 
 Without *group* or *node*, *maintenance* applies to the whole cluster.
@@ -164,7 +164,7 @@ never renamed and their meaning never changes. Clients should ignore members tha
 	maintenance: "group" (also one that *with* links to it), "node" or "resource".
 
 *health*
-	*ok*, *warning*, *critical* or *unknown*. Old releases of havend send neither *health* nor *problems*.
+	*ok*, *warning*, *critical* or *unknown*.
 
 *problems*, *unconfirmed*, *problems_omitted*
 	The confirmed and the unconfirmed problems of the cluster (_problems.md_), at most 256 together, and the number of those left out.

@@ -75,8 +75,7 @@ do not need the daemon. _concepts.md_ explains the terms, and _operations.md_ ha
 	*ack*, *silence* or *disable* with its comment. If another node runs a *watch*, the age and message appear only for a failure.
 
 	With *--json*, the array *others* lists the checks of the other nodes and their groups. Each element has the members *node*, *group*
-	(null for a check of the node), *name*, *state*, *age_us* and *text* (only for a failure). The state is *unknown* if the node is offline
-	or its release is too old.
+	(null for a check of the node), *name*, *state*, *age_us* and *text* (only for a failure). The state is *unknown* if the node is offline.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
@@ -230,7 +229,7 @@ and their effect survives restarts and failovers. The comment _TEXT_, here and i
 	Without a quorum, the command waits 5 s for a leader, and then records the confirmation on this node only, until the node is heard or
 	havend restarts. When all missing nodes are confirmed, the remaining nodes become the only voters, and start the groups. *Start a
 	missing node only when it can reach a remaining node*; see _operations.md_. The quorum cannot be forced on a node without a cluster
-	state, against an arbiter whose vote would complete the quorum, or beside a node of an earlier release.
+	state, or against an arbiter whose vote would complete the quorum.
 
 *drain* _SERVER_
 	Stops the directors of all nodes from sending new connections to a real server, which is an address with or without a port. Existing
