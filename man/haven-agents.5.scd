@@ -128,8 +128,6 @@ three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_sour
 applies to *validate-all* and *migrate_from*. Health checks are suspended during the migration. Groups that leave a node together are
 migrated in parallel.
 
-Until all nodes support live migration, a switchover restarts the resource.
-
 ## Failed migrations
 
 If *validate-all*, *migrate_to* or the target fails, or haven-core restarts on the source, the resource stays on the source if it still runs

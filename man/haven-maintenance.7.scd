@@ -10,9 +10,6 @@ In maintenance mode, haven keeps monitoring but does not react to failures, so t
 you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. *haven status* shows it with the comment _TEXT_, and
 *haven health* lists a warning.
 
-The first use of maintenance for a group, node or resource, or of *haven detach*, requires that all nodes are online, and limits downgrades
-(_upgrading.md_).
-
 # THE WHOLE CLUSTER
 
 *haven maintenance on* [_DURATION_] [_TEXT_] | *off*

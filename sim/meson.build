@@ -5,7 +5,7 @@ sim_sources = files(
   'scenarios/majority.c', 'scenarios/membership.c', 'scenarios/migration.c', 'scenarios/mirror_model.c', 'scenarios/mirrors.c',
   '../src/mirror/manifest/timelines.c', 'scenarios/operations.c', 'scenarios/ownership.c', 'scenarios/placement.c',
   'scenarios/prerequisites.c', 'scenarios/replica_modes.c', 'scenarios/replication.c', 'scenarios/replication_helpers.c',
-  'scenarios/forced_quorum.c', 'scenarios/owner_history.c', 'scenarios/planned.c', 'scenarios/recovery.c', 'scenarios/restart_cost.c',
+  'scenarios/forced_quorum.c', 'scenarios/old_peers.c', 'scenarios/owner_history.c', 'scenarios/planned.c', 'scenarios/recovery.c', 'scenarios/restart_cost.c',
   'scenarios/runner.c',
   'scenarios/safety_rules.c', 'scenarios/slow_actions.c', 'scenarios/strong_arbiter.c', 'scenarios/tuning.c', 'scenarios/weak_arbiter.c',
   'scenarios/witness.c', 'schedule/availability.c', 'schedule/faults.c', 'schedule/generate.c', 'schedule/jitter.c',

@@ -253,11 +253,6 @@ static void test_detach_refusals(struct scenario_context *s)
         world_power_off(s->w, GAMMA);
         scenario_run_for(s, span_s(2));
         expect_detach_refused(s, ALPHA, SPAN_ZERO, "gamma is offline");
-        world_use_old_release(s->w, GAMMA);
-        world_power_on(s->w, GAMMA);
-        scenario_run_for(s, span_s(2));
-        expect_detach_refused(s, ALPHA, SPAN_ZERO, "gamma runs an earlier release");
-        scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
         expect_groups_uninterrupted(s);
 }
 
@@ -364,7 +359,7 @@ const struct scenario scenarios_detach[] = {
          {.nodes = 3, .constraints = CONSTRAINT_AFTER | CONSTRAINT_RESTART},
          test_dependent_group_can_move},
         {"detach-refused",
-         "a request to detach is refused while another node is offline or runs an earlier release",
+         "a request to detach is refused while another node is offline",
          {.nodes = 3},
          test_detach_refusals},
         {"detach-unsaved",

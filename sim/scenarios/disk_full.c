@@ -130,23 +130,6 @@ static void test_restart_with_full_disk(struct scenario_context *s)
         scenario_expect_settled_within(s, span_s(2));
 }
 
-/* Tests a cluster in which one node runs an older release. That release does not know that a leader with a
- * full disk should be replaced, so the leader stays in office. No group may be interrupted. */
-static void test_full_disk_with_old_release(struct scenario_context *s)
-{
-        uint8_t leader = world_leader(s->w), older = (uint8_t)(s->seed % 2);
-
-        world_use_old_release(s->w, older);
-        set_disk_full(s, leader, true);
-        scenario_run_for(s, span_s(3));
-        scenario_run_for_fraction_of(s, span_s(5));
-        for (uint8_t g = 0; g < 2; g++)
-                scenario_expect_max_outage(s, g, SPAN_ZERO);
-        set_disk_full(s, leader, false);
-        scenario_run_for(s, span_s(2));
-        (void)expect_switchover_works(s);
-}
-
 /* Tests a node with a full disk that can send but not receive. The node has reported that it cannot vote, but
  * its disk is freed later. The peer must not keep relying on that report, or both nodes would run the
  * groups. */
@@ -253,10 +236,6 @@ const struct scenario scenarios_disk_full[] = {
          "a node that restarts with a full disk can take over once it has disk space again",
          {.nodes = 2},
          test_restart_with_full_disk},
-        {"full-disk-earlier-release",
-         "a full disk on the leader interrupts no group if one node runs an earlier release",
-         {.nodes = 2},
-         test_full_disk_with_old_release},
         {"full-disk-successor-catches-up",
          "a returning node catches up before it replaces a leader whose disk is full",
          {.nodes = 2},

@@ -274,14 +274,6 @@ static void test_arbiter_is_not_overruled(struct scenario_context *s)
         scenario_expect_holder(s, 1, leader);
 }
 
-static void test_old_release_prevents_it(struct scenario_context *s)
-{
-        lose(s, all_but(s, ALPHA));
-        expect_remedy(s, ALPHA, NULL);
-        confirm_all_off(s, ALPHA, all_but(s, ALPHA));
-        scenario_expect_holder(s, 0, NODE_NONE);
-}
-
 static void test_reinstalled_nodes_are_online(struct scenario_context *s)
 {
         lose(s, all_but(s, ALPHA));
@@ -448,10 +440,6 @@ const struct scenario scenarios_forced_quorum[] = {
          test_confirmation_ends_with_a_heartbeat},
         {"forced-quorum-arbiter-answers", "an arbiter that answers is not overruled", PAIR(witness),
          test_arbiter_is_not_overruled},
-        {"forced-quorum-old-release",
-         "beside an earlier release, the quorum cannot be forced",
-         {.nodes = 3, .old_release = 1U << GAMMA},
-         test_old_release_prevents_it},
         {"forced-quorum-stateless-majority",
          "the remedy for two reinstalled nodes restores the quorum",
          {.nodes = 3},

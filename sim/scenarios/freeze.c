@@ -267,14 +267,6 @@ static void test_flapping_node_fails_over(struct scenario_context *s)
         scenario_expect_holder(s, 1, 2);
 }
 
-static void test_no_freeze_with_old_release(struct scenario_context *s)
-{
-        world_isolate_node(s->w, 0, true);
-        scenario_run_for(s, span_s(1));
-        scenario_expect(s, !world_is_frozen(s->w, 0, 0) && !world_node_runs_group(s->w, 0, 0),
-                        "group0 was not stopped on the isolated node");
-}
-
 static void test_failover_delay_keeps_primary(struct scenario_context *s)
 {
         disturb_and_expect_no_restart(s, 0, DISTURB_PAUSE, 1, span_s(8));
@@ -475,15 +467,6 @@ static void test_flapping_delays_failback(struct scenario_context *s)
         scenario_expect_holder(s, 0, 0);
 }
 
-static void test_old_release_fails_back_at_once(struct scenario_context *s)
-{
-        for (int i = 0; i < 6; i++) {
-                disturbance_run(s->w, DISTURB_CARRIER, 1, span_s(1));
-                scenario_run_for(s, span_ms(500));
-                scenario_expect_holder(s, 0, 0);
-        }
-}
-
 static void test_operator_ends_failover_delay(struct scenario_context *s)
 {
         world_power_off(s->w, 0);
@@ -593,10 +576,6 @@ const struct scenario scenarios_freeze[] = {
          "a flapping node cannot prevent the failover",
          {.nodes = 3, WITH_SLOW_START},
          test_flapping_node_fails_over},
-        {"freeze-earlier-release",
-         "a group is stopped instead of frozen if a node runs an earlier release",
-         {.nodes = 3, .old_release = 4, WITH_FREEZING},
-         test_no_freeze_with_old_release},
         {"freeze-keeps-replicas",
          "a frozen primary does not drop its replicas",
          {.nodes = 2,
@@ -667,10 +646,6 @@ const struct scenario scenarios_freeze[] = {
          "the failback to a node that keeps losing its carrier is delayed more and more",
          {.nodes = 3},
          test_flapping_delays_failback},
-        {"failback-flapping-earlier-release",
-         "the failback to a flapping node is not delayed if a node runs an earlier release",
-         {.nodes = 3, .old_release = 4},
-         test_old_release_fails_back_at_once},
         {"failover-delay",
          "an unresponsive primary fails over only after 'failover-delay' has passed",
          {.nodes = 3, .replicated = 1, WITH_FREEZING, .policy.failover_delay = {10000000}},

@@ -103,23 +103,6 @@ static void test_havend_then_core_restart(struct scenario_context *s)
         scenario_expect(s, world_group_holder(s->w, WORLD_LOCK_INDEX) != NODE_NONE, "no node holds the lock");
 }
 
-/* Tests rule 27. No lock is granted while a node runs an older release that does not support locks. */
-static void test_no_locks_with_old_release(struct scenario_context *s)
-{
-        char text[CLUSTER_TEXT_SIZE] = "";
-
-        world_request_lock(s->w, 1, true);
-        scenario_run_for(s, span_s(1));
-        expect_lock_holder(s, NODE_NONE);
-        scenario_expect(s, cluster_is_lock_refused(world_node_cluster(s->w, 1), "@lock", text, sizeof(text)),
-                        "the lock request was not refused although a node runs an older release");
-        scenario_expect(s, world_feature_level(s->w) < FEATURE_LOCKS,
-                        "the feature level was raised before all nodes were upgraded");
-        world_use_current_release(s->w, 2);
-        scenario_run_for(s, span_s(2));
-        expect_lock_holder(s, 1);
-}
-
 /* Tests an operator's command that revokes the lock. The next requester gets the lock, and may be the same
  * node. */
 static void test_lock_is_revoked(struct scenario_context *s)
@@ -155,10 +138,6 @@ const struct scenario scenarios_locks[] = {
          "a lock is not granted again too early when havend and then haven-core restart",
          {.nodes = 3, .locks = true},
          test_havend_then_core_restart},
-        {"lock-waits-for-upgrade",
-         "no lock is granted until every node runs a release that supports locks",
-         {.nodes = 3, .locks = true, .old_release = 4},
-         test_no_locks_with_old_release},
         {"revoked-lock-gets-new-epoch",
          "a lock that an operator revokes is granted again with a higher epoch",
          {.nodes = 3, .locks = true},

@@ -62,8 +62,6 @@ static void expect_reason_code(struct scenario_context *s, uint8_t group, enum r
 
 static void test_group_is_not_moved(struct scenario_context *s)
 {
-        scenario_expect(s, world_feature_level(s->w) == 1,
-                        "the feature level was raised before its first use");
         set_group_maintenance(s, 0, true, SPAN_ZERO);
         scenario_move_group(s, 0, GAMMA);
         scenario_issue_command(s, COMMAND_STANDBY, 0, ALPHA, span_s(2));
@@ -204,21 +202,6 @@ static void test_resource_maintenance_no_failback(struct scenario_context *s)
         scenario_expect_holder(s, 0, ALPHA);
 }
 
-static void test_no_maintenance_with_old_release(struct scenario_context *s)
-{
-        world_use_old_release(s->w, GAMMA);
-        world_kill_core(s->w, GAMMA, span_ms(10));
-        scenario_run_for(s, span_s(2));
-        set_group_maintenance(s, 0, true, SPAN_ZERO);
-        world_power_off(s->w, GAMMA);
-        scenario_run_for(s, span_s(2));
-        set_node_maintenance(s, ALPHA, true, SPAN_ZERO);
-        scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
-        world_fail_group(s->w, ALPHA, 0);
-        scenario_run_for(s, span_s(1));
-        scenario_expect_holder(s, 0, BETA);
-}
-
 static void reboot_all_nodes(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 3; i++)
@@ -239,7 +222,6 @@ static void expect_never_started(struct scenario_context *s, enum reason_code co
 static void test_initial_state_stopped(struct scenario_context *s)
 {
         expect_never_started(s, CODE_STOPPED_BY_OPERATOR);
-        scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
         scenario_issue_command(s, COMMAND_START, 2, NODE_NONE, SPAN_ZERO);
         scenario_expect_settled_within(s, span_s(2));
         reboot_all_nodes(s);
@@ -280,8 +262,6 @@ static void test_group_added_stopped(struct scenario_context *s)
 static void test_group_added_in_maintenance(struct scenario_context *s)
 {
         check_group_added_on_lone_node(s, CODE_IN_MAINTENANCE);
-        scenario_expect(s, world_feature_level(s->w) == FEATURE_MAINTENANCE,
-                        "the feature level was not raised");
 }
 
 /* Tests rule 13. The first start of a group with `initial-state = maintenance` must wait until the node has
@@ -303,7 +283,6 @@ static void test_initial_state_standby(struct scenario_context *s)
         scenario_expect_holder(s, 0, BETA);
         reboot_all_nodes(s);
         scenario_expect_holder(s, 0, BETA);
-        scenario_expect(s, world_feature_level(s->w) == 1, "the feature level was raised");
         scenario_issue_command(s, COMMAND_ONLINE, 0, ALPHA, SPAN_ZERO);
         scenario_run_for(s, span_s(5));
         scenario_expect_holder(s, 0, ALPHA);
@@ -369,10 +348,6 @@ const struct scenario scenarios_maintenance[] = {
          "maintenance of a resource prevents failback of its group, but allows failover",
          {.nodes = 3},
          test_resource_maintenance_no_failback},
-        {"maintenance-earlier-release",
-         "group and node maintenance are refused while any node has an older release",
-         {.nodes = 3},
-         test_no_maintenance_with_old_release},
         {"initial-state-stopped",
          "'initial-state = stopped' applies until an operator first starts the group",
          {.nodes = 3, .groups = 3, .policy.initial_state = INITIAL_STOPPED},

@@ -159,7 +159,7 @@ static void run_rolling_upgrade(struct scenario_context *s, uint8_t nodes)
 {
         uint8_t last = world_leader(s->w);
 
-        scenario_expect(s, world_feature_level(s->w) == 1, "the initial feature level is %u, not 1",
+        scenario_expect(s, world_feature_level(s->w) == FEATURE_NEWEST, "the initial feature level is %u",
                         world_feature_level(s->w));
         for (uint8_t i = 0; i < nodes; i++) {
                 if (i == last)
@@ -168,7 +168,7 @@ static void run_rolling_upgrade(struct scenario_context *s, uint8_t nodes)
                 world_restart_with_release(s->w, i, 1);
                 scenario_run_for(s, span_s(1));
         }
-        scenario_expect(s, world_feature_level(s->w) == 1,
+        scenario_expect(s, world_feature_level(s->w) == FEATURE_NEWEST,
                         "the feature level was raised before all nodes were upgraded");
         world_restart_with_release(s->w, last, 1); /* upgrades the leader last */
         scenario_run_for(s, span_s(2));

@@ -72,16 +72,6 @@ static void test_target_failure_restarts_guest(struct scenario_context *s)
         expect_guest_on_node(s, BETA, 1);
 }
 
-static void test_old_release_restarts_guest(struct scenario_context *s)
-{
-        scenario_move_group(s, 0, BETA);
-        expect_guest_on_node(s, BETA, 1);
-        world_use_current_release(s->w, GAMMA);
-        scenario_run_for(s, span_s(3));
-        scenario_move_group(s, 0, ALPHA);
-        expect_guest_on_node(s, ALPHA, 1);
-}
-
 /* Makes haven hang on the source while the migration agent keeps running. The agent delivers the guest to the
  * target only after the target has lost its lease or its havend has restarted. */
 static void test_guest_arrives_late(struct scenario_context *s)
@@ -166,10 +156,6 @@ const struct scenario scenarios_migration[] = {
          "the guest is restarted on the target if the last step of its migration fails there",
          {MIGRATION_CONFIG},
          test_target_failure_restarts_guest},
-        {"migration-earlier-release",
-         "a switchover restarts the guest until all nodes support live migration",
-         {MIGRATION_CONFIG, .old_release = 1U << GAMMA},
-         test_old_release_restarts_guest},
         {"migration-late-arrival",
          "a guest that reaches the target after an aborted migration never runs on two nodes",
          {MIGRATION_CONFIG},

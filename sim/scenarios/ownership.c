@@ -189,11 +189,6 @@ const struct scenario scenarios_ownership[] = {
          "a standby node does not count its own pause as missed heartbeats of its peer",
          {.nodes = 2},
          test_standby_node_hangs},
-        /* Rule 47 does not apply beside an earlier release, so only discounting the pause protects it. */
-        {"standby-pause-earlier-release",
-         "a paused standby takes over nothing from a node of an earlier release",
-         {.nodes = 2, .old_release = 1},
-         test_standby_node_hangs},
         {"failback-delay-grows",
          "a growing failback delay limits the moves when the preferred node fails repeatedly",
          {.nodes = 3},

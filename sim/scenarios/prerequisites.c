@@ -261,12 +261,6 @@ static void test_partial_replica_is_promoted(struct scenario_context *s)
         expect_served_by(s, 0);
 }
 
-static void test_partial_node_waits_beside_old_release(struct scenario_context *s)
-{
-        lose_last_complete_node(s);
-        expect_served_by(s, NODE_NONE);
-}
-
 static void test_returning_switch_moves_nothing(struct scenario_context *s)
 {
         uint8_t first = (uint8_t)(s->seed % 3);
@@ -347,10 +341,6 @@ const struct scenario scenarios_prerequisites[] = {
          "a replica that lacks an interface is promoted, until a complete node returns",
          {.nodes = 3, .replicated = 1},
          test_partial_replica_is_promoted},
-        {"partial-old-release",
-         "beside an earlier release, a node that lacks an interface starts nothing",
-         {.nodes = 3, .old_release = 1U << 0},
-         test_partial_node_waits_beside_old_release},
         {"partial-shared-switch",
          "a group stays on its node when one network returns on all nodes",
          {.nodes = 3},

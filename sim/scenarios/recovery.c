@@ -441,8 +441,6 @@ const struct scenario scenarios_recovery[] = {
          RECOVERY_CONFIG(), test_last_node_keeps_crashing},
         {"retry-give-up", "with 'give-up', a group that has failed everywhere waits for 'haven clear'",
          RECOVERY_CONFIG(.policy.gives_up = true), test_group_stays_down},
-        {"retry-old-release", "beside an earlier release, a group that has failed everywhere is not retried",
-         RECOVERY_CONFIG(.old_release = 1U << GAMMA), test_group_stays_down},
         {"retry-changed-definition", "a changed definition discards the failure records", RECOVERY_CONFIG(),
          test_changed_definition},
         {"retry-late-failure-report",

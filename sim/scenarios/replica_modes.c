@@ -383,19 +383,6 @@ static void test_role_follows_never_promote(struct scenario_context *s)
         scenario_expect_sync_set(s, 5);
 }
 
-static void test_no_handover_with_earlier_release(struct scenario_context *s)
-{
-        make_beta_synchronous(s);
-        world_restart_with_release(s->w, GAMMA, (uint32_t)(FEATURE_FREEZE - FEATURE_NEWEST));
-        scenario_run_for(s, span_s(2));
-        scenario_issue_command(s, COMMAND_STANDBY, 0, BETA, SPAN_ZERO);
-        scenario_run_for(s, span_s(10));
-        scenario_expect_sync_set(s, 3);
-        world_restart_with_release(s->w, GAMMA, 0);
-        scenario_run_for(s, span_s(3));
-        scenario_expect_sync_set(s, 5);
-}
-
 /* --- Slow disks (replication rule K17) --- */
 
 /* Sets the time of a write on each node's disk, and runs the simulation. */
@@ -509,8 +496,6 @@ const struct scenario scenarios_replica_modes[] = {
          THREE_NODE_CONFIG(.one_sync_replica = true), test_shutdown_outlasts_failed_handover},
         {"handover-never-promote", "K13: the role leaves a replica that cannot take over, after a delay",
          THREE_NODE_CONFIG(.one_sync_replica = true, .never_promoted = 2), test_role_follows_never_promote},
-        {"handover-earlier-release", "K13: the role stays where it is while a node runs an earlier release",
-         THREE_NODE_CONFIG(.one_sync_replica = true), test_no_handover_with_earlier_release},
         {"slow-replica", "K17: a replica with a slow disk leaves the set until it has recovered",
          THREE_NODE_CONFIG(), test_slow_replica_leaves_and_returns},
         {"slow-replica-not", "K17: a short stall, heavy writing or a cheaper disk changes nothing",

@@ -566,8 +566,8 @@ static void test_release_precedes_demotion(struct scenario_context *s)
                         "node 0 was not instructed to replicate from the new primary");
 }
 
-/* Tests a node that returns with the first haven release, which does not support replicated data. The node
- * reports the problem, and the other nodes continue. */
+/* Tests a node that returns with the previous release after the feature level has risen. The node reports the
+ * problem, and the other nodes continue. */
 static void test_node_returns_with_old_release(struct scenario_context *s)
 {
         world_power_off(s->w, 2);
@@ -577,7 +577,7 @@ static void test_node_returns_with_old_release(struct scenario_context *s)
         scenario_run_for(s, span_s(3));
         scenario_expect_holder(s, 0, 0);
         scenario_expect_logged(s, world_drain_log(s->w),
-                               "the cluster uses feature level 2, but this node supports only level 1");
+                               "the cluster uses feature level 9, but this node supports only level 8");
         scenario_expect_writes(s, span_ms(100));
         world_power_off(s->w, 0);
         scenario_run_for(s, span_s(3));
@@ -585,25 +585,16 @@ static void test_node_returns_with_old_release(struct scenario_context *s)
         scenario_expect_holder(s, 0, NODE_NONE);
 }
 
-/* Tests a rolling upgrade from the first haven release, where each upgraded node has a configuration with a
- * database. The database must not start before all nodes are upgraded, and the other group must keep
- * running. */
 static void test_rolling_upgrade(struct scenario_context *s)
 {
-        char text[CLUSTER_TEXT_SIZE];
-        uint8_t first = (uint8_t)(s->seed % 3);
-
         for (uint8_t i = 0; i < 3; i++) {
-                scenario_expect_holder(s, 0, NODE_NONE);
-                world_use_current_release(s->w, (uint8_t)((first + i) % 3));
-                scenario_run_for(s, span_s(i < 2 ? 3 : 8));
-                if (i == 0) {
-                        cluster_group_state(world_node_cluster(s->w, first), 0, (instant){INT64_MAX / 2},
-                                            text, sizeof(text));
-                        scenario_expect(s, strstr(text, "waiting until all nodes are upgraded"),
-                                        "unexpected status of group0: %s", text);
-                }
+                scenario_expect(s, world_feature_level(s->w) == FEATURE_BASE,
+                                "the feature level was raised before all nodes were upgraded");
+                world_use_current_release(s->w, (uint8_t)((s->seed + i) % 3));
+                scenario_run_for(s, span_s(3));
         }
+        scenario_expect(s, world_feature_level(s->w) == FEATURE_NEWEST, "the feature level was not raised");
+        scenario_expect_max_outage(s, 0, SPAN_ZERO);
         scenario_expect_holder(s, 0, 0);
         scenario_expect_sync_set(s, 7);
         scenario_expect_writes(s, span_ms(100));
@@ -708,12 +699,12 @@ const struct scenario scenarios_replication[] = {
                 "replication-former-primary-releases-first",
                 "in a switchover, the old primary releases the group before it becomes a replica",
                 test_release_precedes_demotion),
-        {"replication-waits-for-upgrade",
-         "in a rolling upgrade, a database starts only when all nodes support replication",
+        {"replication-rolling-upgrade",
+         "a rolling upgrade from the previous release interrupts no database",
          {.nodes = 3, .replicated = 1, .old_release = 7, .arbiter = &arbiter_witness},
          test_rolling_upgrade},
         REPLICATION_SCENARIO(
                 "replication-earlier-release-returns",
-                "a node whose older release does not support replication does not take over a database",
+                "a node whose release is too old for the feature level does not take over a database",
                 test_node_returns_with_old_release),
         {0}};

@@ -158,19 +158,6 @@ static void test_timeout_falls_when_groups_stop(struct scenario_context *s)
         expect_failure_timeout(s, 170);
 }
 
-static void test_old_release_keeps_timeout_low(struct scenario_context *s)
-{
-        scenario_run_for(s, span_s(5));
-        world_power_off(s->w, 2);
-        world_use_old_release(s->w, 2);
-        world_power_on(s->w, 2);
-        scenario_run_for(s, span_s(30));
-        expect_failure_timeout(s, 170);
-        world_use_current_release(s->w, 2);
-        scenario_run_for(s, span_s(10));
-        expect_failure_timeout(s, 2000);
-}
-
 const struct scenario scenarios_restart_cost[] = {
         {"slow-restart-in-a-pair",
          "slow-starting groups on two nodes survive a 1.2 s pause or network outage",
@@ -221,9 +208,5 @@ const struct scenario scenarios_restart_cost[] = {
          "a group that does not run does not affect the timeout",
          {.nodes = 2, WITH_TUNING, WITH_SLOW_START},
          test_timeout_falls_when_groups_stop},
-        {"slow-restart-and-an-earlier-release",
-         "restart times do not raise the failure timeout while a node runs an older release",
-         {.nodes = 3, WITH_TUNING, WITH_SLOW_START},
-         test_old_release_keeps_timeout_low},
         {0},
 };

@@ -169,6 +169,27 @@ static void test_power_cuts_are_no_reverts(struct scenario_context *s)
         expect_full_recovery(s);
 }
 
+/* The snapshot has the previous release, and so no history. */
+static void test_snapshot_from_before_upgrade(struct scenario_context *s)
+{
+        take_snapshot_and_continue(s, BETA);
+        for (uint8_t i = 0; i < 3; i++) {
+                world_use_current_release(s->w, i);
+                scenario_run_for(s, span_s(5));
+        }
+        world_power_off(s->w, BETA);
+        scenario_run_for(s, span_s(5));
+        world_revert_machine(s->w, BETA, false);
+        world_use_old_release(s->w, BETA);
+        world_power_on(s->w, BETA);
+        scenario_run_for(s, span_s(5));
+        (void)world_drain_log(s->w);
+        world_use_current_release(s->w, BETA);
+        scenario_run_for(s, span_s(2));
+        scenario_expect_logged(s, world_drain_log(s->w), RECOGNIZED);
+        expect_full_recovery(s);
+}
+
 const struct scenario scenarios_reverts[] = {
         {"revert-standby-is-not-promoted",
          "rule 55: a reverted standby does not count, with or without its state", REPLICATED_CONFIG(2),
@@ -187,4 +208,8 @@ const struct scenario scenarios_reverts[] = {
          test_all_machines_are_reverted},
         {"revert-not-after-power-cuts", "rule 55: power cuts are not taken for reverts", REPLICATED_CONFIG(2),
          test_power_cuts_are_no_reverts},
+        {"revert-before-upgrade",
+         "rule 55: a snapshot of the previous release is recognized when it is upgraded",
+         {.nodes = 3, .replicated = 1, .old_release = 7},
+         test_snapshot_from_before_upgrade},
         {0}};

@@ -100,42 +100,17 @@ uint8_t scenario_other_node(const struct scenario_context *s, uint8_t node)
 
 /* --- Running scenarios --- */
 
-static const struct scenario *const scenario_tables[] = {scenarios_safety_rules,
-                                                         scenarios_majority,
-                                                         scenarios_weak_arbiter,
-                                                         scenarios_operations,
-                                                         scenarios_fencing,
-                                                         scenarios_witness,
-                                                         scenarios_membership,
-                                                         scenarios_disk_arbiter,
-                                                         scenarios_large_cluster,
-                                                         scenarios_placement,
-                                                         scenarios_ownership,
-                                                         scenarios_leases,
-                                                         scenarios_kept_connections,
-                                                         scenarios_commits,
-                                                         scenarios_strong_arbiter,
-                                                         scenarios_etcd_arbiter,
-                                                         scenarios_prerequisites,
-                                                         scenarios_disk_full,
-                                                         scenarios_slow_actions,
-                                                         scenarios_replication,
-                                                         scenarios_data_restore,
-                                                         scenarios_reverts,
-                                                         scenarios_tuning,
-                                                         scenarios_restart_cost,
-                                                         scenarios_locks,
-                                                         scenarios_replica_modes,
-                                                         scenarios_group_policies,
-                                                         scenarios_detach,
-                                                         scenarios_maintenance,
-                                                         scenarios_migration,
-                                                         scenarios_freeze,
-                                                         scenarios_mirrors,
-                                                         scenarios_recovery,
-                                                         scenarios_forced_quorum,
-                                                         scenarios_planned,
-                                                         scenarios_owner_history};
+static const struct scenario *const scenario_tables[] = {
+        scenarios_safety_rules,     scenarios_majority,    scenarios_weak_arbiter,   scenarios_operations,
+        scenarios_fencing,          scenarios_witness,     scenarios_membership,     scenarios_disk_arbiter,
+        scenarios_large_cluster,    scenarios_placement,   scenarios_ownership,      scenarios_leases,
+        scenarios_kept_connections, scenarios_commits,     scenarios_strong_arbiter, scenarios_etcd_arbiter,
+        scenarios_prerequisites,    scenarios_disk_full,   scenarios_slow_actions,   scenarios_replication,
+        scenarios_data_restore,     scenarios_reverts,     scenarios_old_peers,      scenarios_tuning,
+        scenarios_restart_cost,     scenarios_locks,       scenarios_replica_modes,  scenarios_group_policies,
+        scenarios_detach,           scenarios_maintenance, scenarios_migration,      scenarios_freeze,
+        scenarios_mirrors,          scenarios_recovery,    scenarios_forced_quorum,  scenarios_planned,
+        scenarios_owner_history};
 
 static struct world_config config_with_defaults(const struct scenario *what, uint64_t seed, FILE *trace)
 {
@@ -161,16 +136,12 @@ static struct world_config config_with_defaults(const struct scenario *what, uin
 
 static void set_up_scenario(struct scenario_context *s, const struct scenario *what)
 {
-        bool knows_all = !what->config.old_release ||
-                         /* The older haven release does not support replicated data, so group0 cannot
-                          * start. */
-                         !what->config.replicated;
         if (what->config.policy.initial_state != INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));
-        else if (knows_all)
+        else
                 scenario_expect_settled_within(s, span_s(20));
         world_run(s->w, span_s(3)); /* long enough for every failback to complete */
-        for (uint8_t g = !knows_all || what->config.initial_standby & 1; g < 2; g++)
+        for (uint8_t g = what->config.initial_standby & 1; g < 2; g++)
                 scenario_expect_holder(
                         s, g, what->config.constraints & CONSTRAINT_SAME_NODE ? 0 : g % what->config.nodes);
         world_reset_stats(s->w);

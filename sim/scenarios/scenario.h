@@ -31,7 +31,7 @@ extern const struct scenario scenarios_safety_rules[], scenarios_majority[], sce
         scenarios_replica_modes[], scenarios_locks[], scenarios_group_policies[], scenarios_detach[],
         scenarios_maintenance[], scenarios_migration[], scenarios_freeze[], scenarios_mirrors[],
         scenarios_recovery[], scenarios_forced_quorum[], scenarios_planned[], scenarios_owner_history[],
-        scenarios_reverts[];
+        scenarios_reverts[], scenarios_old_peers[];
 
 /* Records a failure unless `ok` is true. Only the first failure is reported, and the scenario continues. */
 void scenario_expect(struct scenario_context *s, bool ok, const char *format, ...)

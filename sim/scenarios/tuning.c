@@ -127,29 +127,6 @@ static void test_tuned_link_fails(struct scenario_context *s)
         expect_nothing_moved(s);
 }
 
-/* Tests a node with an older release, which cannot retransmit messages and therefore assumes a shorter
- * heartbeat interval than the cluster uses. The cluster must switch to a shorter interval for that node,
- * whether or not the node has a vote. */
-static void test_tuned_with_old_release(struct scenario_context *s)
-{
-        wait_until_tuned_to_low_rate(s);
-        world_power_off(s->w, 1);
-        if (s->seed % 2)
-                world_delete_state_file(s->w, 1);
-        world_use_old_release(s->w, 1);
-        scenario_run_for(s, span_s(2));
-        world_power_on(s->w, 1);
-        scenario_run_for(s, span_s(5));
-        scenario_expect_settled_within(s, span_s(5));
-        expect_failure_timeout(s, 170, 170);
-        scenario_expect(s, cluster_timing(world_node_cluster(s->w, 0)).heartbeat.us < 50000,
-                        "the heartbeat interval did not fall below 50 ms for the older release");
-        world_use_current_release(s->w, 1);
-        scenario_run_for(s, span_s(5));
-        scenario_expect(s, cluster_timing(world_node_cluster(s->w, 1)).heartbeat.us == 100000,
-                        "the heartbeat interval did not return to 100 ms after the upgrade");
-}
-
 /* Tests a single link that loses one packet in twenty. */
 static void test_tuned_packet_loss(struct scenario_context *s)
 {
@@ -289,32 +266,13 @@ static void test_default_timing_partition(struct scenario_context *s)
 static void test_default_timing_after_upgrade(struct scenario_context *s)
 {
         for (uint8_t i = 0; i < 2; i++) {
-                world_use_current_release(s->w, i);
+                world_restart_with_release(s->w, i, 1);
                 scenario_run_for(s, span_s(2));
         }
         scenario_run_for(s, span_s(20));
         expect_failure_timeout(s, 500, 500);
         scenario_expect(s, !cluster_get_tuning_status(world_node_cluster(s->w, 0)).active,
                         "automatic tuning is reported as active in the upgraded cluster");
-}
-
-static void test_default_timing_old_release(struct scenario_context *s)
-{
-        wait_until_tuned_to_low_rate(s);
-        uint8_t node = s->seed % 2;
-        world_power_off(s->w, node);
-        if (s->seed / 2 % 2)
-                world_delete_state_file(s->w, node);
-        world_use_old_release(s->w, node);
-        scenario_run_for(s, span_s(2));
-        world_power_on(s->w, node);
-        scenario_run_for(s, span_s(10));
-        scenario_expect_settled_within(s, span_s(5));
-        expect_failure_timeout(s, 500, 500);
-        world_reset_stats(s->w);
-        world_use_current_release(s->w, node);
-        scenario_run_for(s, span_s(5));
-        wait_until_tuned_to_low_rate(s);
 }
 
 #define WITH_DEFAULT_TUNING                                                                                  \
@@ -328,12 +286,8 @@ const struct scenario scenarios_tuning[] = {
          test_default_timing_partition},
         {"upgraded-cluster-keeps-fixed-timing",
          "an upgraded cluster without timing settings keeps its fixed failure timeout",
-         {.nodes = 2, .old_release = 3, WITH_DEFAULT_TUNING},
+         {.nodes = 2, .tuning_needs_upgrade = true, WITH_DEFAULT_TUNING},
          test_default_timing_after_upgrade},
-        {"earlier-release-suspends-default-tuning",
-         "without timing settings, the fixed defaults apply while a node runs an older release",
-         {.nodes = 3, WITH_DEFAULT_TUNING},
-         test_default_timing_old_release},
         {"short-timeout-latency-causes-no-storm",
          "a round-trip time longer than the failure timeout causes no message storm",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
@@ -390,10 +344,6 @@ const struct scenario scenarios_tuning[] = {
          "with a 170 ms failure timeout, losing one of two links interrupts no group",
          {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
          test_tuned_link_fails},
-        {"earlier-release-shortens-heartbeat",
-         "the tuned heartbeat interval is shortened while a node runs an older release",
-         {.nodes = 2, .tuning_round = {50000}, .tuning_min_dead = {170000}, .queues_while_paused = true},
-         test_tuned_with_old_release},
         {"short-timeout-survives-packet-loss",
          "with a 170 ms failure timeout, 5% packet loss on the only link interrupts no group",
          {.nodes = 2,

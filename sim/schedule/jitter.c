@@ -24,7 +24,7 @@ void schedule_configure_for_jitter(const struct schedule_options *o, struct worl
         c->dead = span_ms(500);
         c->save_max = span_ms(5);
         c->queues_while_paused = true;
-        c->old_release = 0; /* an older release would not start a group with replicated data */
+        c->old_release = 0;
         c->tuning_round = o->fixed ? SPAN_ZERO : TUNING_SAMPLE_INTERVAL;
         c->tuning_min_dead = span_max(schedule_min_tuned_timeout(c), TUNING_TIMEOUT_MIN_AT_10_HZ);
 }

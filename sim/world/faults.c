@@ -151,6 +151,13 @@ void world_use_current_release(struct world *w, uint8_t node)
         world_kill_core(w, node, span_ms(5 + world_random(w, 25)));
 }
 
+void world_describe_peer(struct world *w, uint8_t node, uint8_t peer, bool is_too_old)
+{
+        machine_process_event(
+                w, &w->machine[node],
+                &(struct cluster_event){.type = CLUSTER_EV_PEER_DESCRIBED, .node = peer, .yes = is_too_old});
+}
+
 /* --- Services --- */
 
 void world_set_service_faults(struct world *w, uint8_t node, struct service_faults faults)

@@ -51,9 +51,7 @@ bool world_is_lock_settled(const struct world *w)
         int holders = world_count_holders(w, WORLD_LOCK_INDEX, &a, &b);
         bool asked = false;
 
-        /* Locks are not available until the leader has seen all members together and raised the feature
-         * level. */
-        if (!w->config.locks || world_feature_level(w) < FEATURE_LOCKS)
+        if (!w->config.locks)
                 return true;
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 asked |= w->machine[i].powered && w->machine[i].requests_lock;

@@ -102,31 +102,13 @@ static void make_group_settings(const struct world_config *c, uint32_t file, uin
 
 /* Applies the settings that depend on the haven release. All differences for rolling upgrades are defined
  * here. */
-static void apply_haven_version_settings(uint32_t release, struct cluster_settings *s)
+static void apply_release_settings(const struct world *w, const struct machine *m, struct cluster_settings *s)
 {
-        s->feature_level = (uint8_t)(FEATURE_NEWEST + release);
-}
-
-/* Applies the settings of the first haven release. That release cannot read a configuration in which a group
- * has replicated data, so it continues with an earlier configuration that lacks the group. */
-static void apply_first_release_settings(const struct world *w, struct cluster_settings *s)
-{
-        struct cluster_group *unknown = &s->group[0];
-
-        s->feature_level = 1;
-        /* The first release does not consider restart times when it tunes the failure timeout. */
-        s->tuning_min_is_set = true;
-        if (s->tuning_by_default) {
+        s->feature_level = m->old_release ? FEATURE_BASE : (uint8_t)(FEATURE_NEWEST + m->release);
+        if (w->config.tuning_needs_upgrade && m->release == 0) {
                 s->tuning_by_default = false;
                 s->tuning_round = SPAN_ZERO;
         }
-        if (!w->config.replicated)
-                return;
-        text_copy(unknown->name, sizeof(unknown->name), "another");
-        unknown->id = text_hash(unknown->name);
-        unknown->node_count = 0;
-        unknown->replicated = false;
-        s->config += 1000;
 }
 
 static void make_settings(const struct world *w, const struct machine *m, struct cluster_settings *s)
@@ -178,9 +160,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 make_group_settings(c, m->variant, g, &s->group[g]);
         if (c->arbiter && c->arbiter->adjust_settings)
                 c->arbiter->adjust_settings(w, s);
-        apply_haven_version_settings(m->release, s);
-        if (m->old_release)
-                apply_first_release_settings(w, s);
+        apply_release_settings(w, m, s);
 }
 
 /* Returns the index of group `g` in the node's settings, or -1. The groups of the world and of each node are
@@ -273,18 +253,8 @@ static void send_messages(struct world *w, struct machine *m, uint64_t to_mask)
                 if (!(to_mask & 1))
                         continue;
                 cluster_build_message(m->cluster, now, to, &w->message);
-                if (m->old_release || w->machine[to].old_release) {
-                        w->message.disk_error = 0;
-                        w->message.not_ready = 0;
-                        w->message.replica_count = 0;
-                        w->message.lock[0] = '\0';
-                        w->message.delays.retransmits = false;
-                        w->message.restart = (struct restart_report){0};
+                if (m->old_release || w->machine[to].old_release)
                         w->message.history = (struct history_report){0};
-                }
-                if (w->machine[to].old_release && w->message.has_document)
-                        w->message.document.timing.heartbeat =
-                                document_legacy_heartbeat_interval(&w->message.document.timing);
                 count_sent_message(w, m);
                 world_send_message(w, machine_index(w, m), to, &w->message);
         }
@@ -337,7 +307,7 @@ void machine_report_eligibility(struct world *w, struct machine *m, uint8_t g)
 
         if (index < 0 || m->paused)
                 return;
-        if (h->waiting && (!m->not_ready[g] || (m->partial[g] && !m->links_down && !w->config.old_release))) {
+        if (h->waiting && (!m->not_ready[g] || (m->partial[g] && !m->links_down))) {
                 h->waiting = false;
                 if (!sim_db_is_replicated(w, g))
                         schedule_group_result(
@@ -660,10 +630,7 @@ static bool may_forget_ownership(const struct world *w, const struct machine *m,
         for (uint8_t g = 0; g < w->config.groups; g++)
                 if (ownership->group == world_group_id(g))
                         return machine_group_index(w, m, g) < 0 && was_group_released(w, m, g, ownership);
-        /* A node with the first haven release has a placeholder in its settings instead of a group with
-         * replicated data. After an upgrade, the placeholder can be forgotten: its node list was empty, so no
-         * node has ever held it. */
-        return !m->old_release;
+        return true;
 }
 
 static void forget_released_groups(const struct world *w, const struct machine *m,

@@ -44,9 +44,9 @@ struct world_config {
          * tuning. */
         span tuning_round;
         span tuning_min_dead; /* shortest failure timeout that automatic tuning may choose */
-        /* Automatic tuning is on only by default, because the configuration sets no heartbeat timing. A node
-         * with the older release then uses the default timing instead. */
+        /* Automatic tuning is on only by default, because the configuration sets no heartbeat timing. */
         bool tuning_by_default;
+        bool tuning_needs_upgrade; /* The cluster is created by a release without that default. */
         /* Automatic tuning may raise the failure timeout for groups that restart slowly. If false, it does
          * not, as when `dead-least` is set. */
         bool tuning_uses_restarts;
@@ -82,7 +82,7 @@ struct world_config {
         uint64_t asynchronous, never_promoted;
         bool strict;           /* a primary acknowledges no write without a replica */
         bool one_sync_replica; /* the engine can wait for only one replica, as MariaDB does */
-        /* Mask of the nodes that start with an older haven release; see world_use_old_release(). */
+        /* Mask of the nodes that start with the previous release; see world_use_old_release(). */
         uint64_t old_release;
         bool slow_databases; /* messages between haven-core and the database take up to 120 ms */
         bool fence;          /* every node has a fence device */
@@ -196,11 +196,12 @@ void world_revert_machine(struct world *w, uint8_t node, bool deletes_state);
 void world_resume_snapshot(struct world *w, uint8_t node);
 /* Returns whether the node has a snapshot, and every quorum has a voter that has stored a later mark of the node. */
 bool world_is_revert_noticeable(const struct world *w, uint8_t node);
-/* Makes the node behave like an older release (commit 22ef7ed), which does not know that a node can be unable
- * to write its state or to run a group. */
+/* Makes the node behave like the previous release, which supports only FEATURE_BASE and exchanges no history. */
 void world_use_old_release(struct world *w, uint8_t node);
-/* Upgrades a node from the older release while it is running, as `haven restart` does. */
+/* Upgrades a node from the previous release while it is running, as `haven restart` does. */
 void world_use_current_release(struct world *w, uint8_t node);
+/* Delivers the description of `peer` to the node. Otherwise none arrives, as over a serial line. */
+void world_describe_peer(struct world *w, uint8_t node, uint8_t peer, bool is_too_old);
 /* Delays each write of the node's state file by the duration `more`. If `fails` is set, the writes fail with
  * ENOSPC. */
 void world_set_disk_fault(struct world *w, uint8_t node, span more, bool fails);

@@ -153,7 +153,7 @@ struct machine {
         bool saving;
         bool disk_fails;
         int64_t save_retry_at; /* simulation time of the next attempt to write the state file */
-        /* The node runs an older haven release, which does not know the newer message fields. */
+        /* The node runs the previous release. */
         bool old_release;
         span disk_delay;
         struct cluster_shared_state shared_state;

@@ -4,6 +4,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "cluster/consensus/old_peers.h"
 #include "cluster/freeze/freeze.h"
 #include "cluster/groups/maintenance.h"
 #include "cluster/placement/planned.h"
@@ -244,6 +245,7 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
  * other. Each may run at any time, and usually finds nothing to do.
  *
  *     peers_update_status              detects which peers are online and which links are late
+ *     old_peers_update                 leaves the cluster if the release of a peer is too old
  *     tuning_update                    evaluates the measured delays, and schedules reports of them
  *     restart_cost_update              updates this node's report on groups that cannot be frozen
  *     persistence_log_write_errors     reports nodes that cannot write their state
@@ -265,6 +267,7 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
 static void run_update_passes(struct cluster *c)
 {
         peers_update_status(c);
+        old_peers_update(c);
         tuning_update(c);
         restart_cost_update(c);
         persistence_log_write_errors(c);
@@ -432,6 +435,9 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct c
         case CLUSTER_EV_FENCED: fencing_on_result(c, event); break;
         case CLUSTER_EV_LOCK_REQUEST: lock_set_requested(c, event->text, event->yes); break;
         case CLUSTER_EV_PROVIDER_HOLDER: eligibility_set_provider_holder(c, event->group, event->node); break;
+        case CLUSTER_EV_PEER_DESCRIBED:
+                c->peer[event->node].release = event->yes ? PEER_RELEASE_TOO_OLD : PEER_RELEASE_ACCEPTED;
+                break;
         case CLUSTER_EV_VERIFICATION: planned_set_verification(c, &event->verification); break;
         case CLUSTER_EV_PENALTY:
                 if (event->penalty < c->penalty)

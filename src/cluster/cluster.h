@@ -171,6 +171,8 @@ enum cluster_event_type {
         /* `node` is the node to which a cloud provider was last known to route all addresses of `group`, or
          * NODE_NONE. The event may be repeated. */
         CLUSTER_EV_PROVIDER_HOLDER,
+        /* A description of `node` has arrived; `yes`: it shows a release that is too old. */
+        CLUSTER_EV_PEER_DESCRIBED,
         /* Reports the verification of all groups on this node, in `verification`. */
         CLUSTER_EV_VERIFICATION,
         /* `wait` is the time after the end of a lease within which the watchdog resets this node; 0: the
@@ -358,10 +360,10 @@ enum command_error {
         COMMAND_ERR_NO_FENCE_DEVICE,   /* no fence device can power off that node */
         COMMAND_ERR_SELF_FENCE,        /* the leader cannot fence itself */
         COMMAND_ERR_NO_LOSS_TO_ACCEPT, /* the group runs on up-to-date data, so there is no loss to accept */
-        COMMAND_ERR_OLD_RELEASE,       /* a node runs an older release that does not support the command */
-        COMMAND_ERR_NO_DATA,           /* that node has no data for the group */
-        COMMAND_ERR_LOCK_NOT_HELD,     /* no program holds that lock */
-        COMMAND_ERR_OUTAGE,            /* a checked command would stop a running group */
+        COMMAND_ERR_OLD_RELEASE,   /* only from a leader of 0.6.0, which has not raised the feature level */
+        COMMAND_ERR_NO_DATA,       /* that node has no data for the group */
+        COMMAND_ERR_LOCK_NOT_HELD, /* no program holds that lock */
+        COMMAND_ERR_OUTAGE,        /* a checked command would stop a running group */
 };
 
 struct completed_command {
@@ -647,8 +649,6 @@ bool cluster_config_differs(const struct cluster *c, uint8_t node);
  * record is committed and on this node's disk. No configuration file may name another arbiter until that is true
  * on all nodes. */
 bool cluster_record_arbiter(struct cluster *c, instant now);
-/* Returns whether the releases of all voters support that record. */
-bool cluster_can_record_arbiter(const struct cluster *c);
 /* Returns whether no arbiter votes for this node, because the configured one is not in effect yet. */
 bool cluster_is_changing_arbiter(const struct cluster *c);
 /* Returns the type of arbiter that has a vote now. It is CLUSTER_ARBITER_ABSENT while the number of voters is

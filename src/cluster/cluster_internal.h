@@ -269,10 +269,6 @@ struct epoch leader_next_epoch(struct cluster *c);
 void leader_assign_lock(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 /* consensus/member_state.c */
 void leader_update_members(struct cluster *c);
-/* Tries to raise the feature level to `level`. Returns false if a node is offline or does not support it. */
-bool leader_require_feature_level(struct cluster *c, uint8_t level);
-/* Raises the feature level without asking whether the nodes support it. */
-void leader_raise_feature_level(struct cluster *c, uint8_t level);
 struct group_report ownership_build_report(const struct cluster *c, uint8_t group);
 /* placement/assignment.c */
 /* Returns the group's entry in the replicated state, adding it if necessary, or NULL if it cannot be
@@ -320,8 +316,6 @@ instant replication_deadline(const struct cluster *c);
 uint64_t slow_replicas_update(struct cluster *c, uint8_t g);
 
 /* replication/sync_set.c */
-/* Returns whether all members support replicated data. Until then, no group with such data starts. */
-bool replication_is_supported(const struct cluster *c);
 /* Returns ELIGIBILITY_OK if the node's copy of the data allows it to be the primary, and otherwise the
  * obstacle. */
 enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
@@ -340,16 +334,6 @@ bool replication_is_running_primary(const struct cluster *c, uint8_t g, const st
 bool replication_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 bool replication_is_restart_delayed(const struct cluster *c, uint8_t g, const struct assignment *a);
 enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, uint8_t node);
-
-/* Returns whether every voter is known to support the feature level. */
-static inline bool cluster_voters_support(const struct cluster *c, uint8_t level)
-{
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_feature_level(c)
-                                                     : c->peer[i].status.feature_level) < level)
-                        return false;
-        return true;
-}
 
 /* replication/handover.c */
 /* Makes each replica eligible in `q` that could be given the synchronous role. `target` is the target of a move
@@ -384,8 +368,6 @@ static inline bool is_lock(const struct cluster *c, uint8_t group)
 {
         return c->settings->group[group].lock;
 }
-/* Returns whether any lock is in the replicated state or is requested by a program. */
-bool locks_are_in_use(const struct cluster *c);
 /* Updates the list of locks at the start of a step. The indices of locks may change. */
 void locks_update(struct cluster *c);
 /* Appends the existing locks to the groups in `next`. Returns false if they do not fit or an ID collides. */
@@ -566,8 +548,6 @@ bool maintenance_must_stop_group(const struct cluster *c, uint8_t g);
  * resources are stopped before the group can be assigned, unless haven has never managed the group. */
 struct group_ownership ownership_initial_state(const struct cluster *c, const struct cluster_group *group);
 void maintenance_track_never_managed(struct cluster *c, uint8_t g);
-/* Returns whether a node that is online runs a release below FEATURE_MAINTENANCE. */
-bool maintenance_is_unsupported(const struct cluster *c);
 enum command_error maintenance_apply_command(struct cluster *c, const struct cluster_command *command);
 /* Adjusts the displayed state and reason of a group that is suspended for maintenance, so that the status
  * does not announce a start or a failover that will not happen. */

@@ -24,14 +24,6 @@ static void complete_command(struct cluster *c, uint8_t i, enum command_error er
 
 void cluster_enqueue_command(struct cluster *c, const struct cluster_command *order)
 {
-        /* Refuse a command that an older release in the cluster does not know. That release would reject the
-         * whole message that carries the command. */
-        if ((order->type == COMMAND_ACCEPT_LOSS && !replication_is_supported(c)) ||
-            (command_is_scoped_maintenance(order->type) && maintenance_is_unsupported(c))) {
-                c->output->completed[c->output->completed_count++] =
-                        (struct completed_command){.id = order->id, .error = COMMAND_ERR_OLD_RELEASE};
-                return;
-        }
         if (c->command_count == CLUSTER_PENDING_COMMANDS_MAX) {
                 c->output->completed[c->output->completed_count++] =
                         (struct completed_command){.id = order->id, .error = COMMAND_ERR_BUSY};
@@ -272,7 +264,7 @@ static bool is_move_to_unmarked_replica(const struct cluster *c, const struct cl
 }
 
 /* Holds a checked command back while its obstacle may end, and refuses it if the obstacle remains. This happens
- * on the sender, so that a refused command never reaches the leader, which may also be of an older release. */
+ * on the sender, so that a refused command never reaches the leader. */
 static void predict_oldest_command(struct cluster *c)
 {
         if (!cluster_has_lease(c, c->now))

@@ -67,7 +67,7 @@ enum initial_data {
         INITIAL_DATA_COUNT
 };
 
-/* Maintenance of one group or node. Requires FEATURE_MAINTENANCE. */
+/* Maintenance of one group or node. */
 struct maintenance {
         bool on;
         /* for a group: text_hash() of the only resource in maintenance; 0: all resources */
@@ -75,7 +75,7 @@ struct maintenance {
         span remaining; /* remaining time; 0: until an operator ends it */
 };
 
-/* A live migration whose outcome is not final yet (rule 37). Requires FEATURE_MIGRATION. */
+/* A live migration whose outcome is not final yet (rule 37). */
 struct migration {
         uint8_t source, target;
         struct epoch source_epoch;
@@ -150,7 +150,7 @@ struct member {
         uint32_t name; /* text_hash() of the node's name; 0: no leader has recorded it yet */
         uint64_t boot; /* highest known boot counter of the node's supervisor */
         /* The node is detached (`haven detach`), so its groups may run without havend and without a lease
-         * (rule 39). Requires FEATURE_DETACH. */
+         * (rule 39). */
         bool detached;
         bool standby;
         span standby_left; /* remaining time; 0: until an operator ends it */
@@ -179,10 +179,6 @@ struct document_timing {
         span lease_dead; /* the failure timeout from which leases are derived; at most `dead` */
 };
 
-/* Returns the heartbeat interval to announce to older releases. They do not retransmit unanswered messages,
- * so they may need a shorter interval than the real one. */
-span document_legacy_heartbeat_interval(const struct document_timing *t);
-
 enum document_arbiter_state {
         DOCUMENT_ARBITER_UNRECORDED, /* each node's configuration determines the arbiter */
         DOCUMENT_ARBITER_VOTES,
@@ -190,8 +186,7 @@ enum document_arbiter_state {
         DOCUMENT_ARBITER_STATE_COUNT
 };
 
-/* The arbiter of a cluster that has changed it, or prepared to, while running (rule 49). Requires
- * FEATURE_RECOVERY. */
+/* The arbiter of a cluster that has changed it, or prepared to, while running (rule 49). */
 struct document_arbiter {
         enum document_arbiter_state state;
         uint32_t id;       /* cluster_settings.arbiter_id of the arbiter that votes or last voted */
@@ -251,25 +246,9 @@ static inline bool epoch_is_none(struct epoch e)
  * field that older releases can safely ignore needs no new level. A feature that all nodes must obey is used
  * only after the document's `feature_level` has reached the level that introduced it. */
 uint8_t release_max_feature_level(void);
-/* Feature level for synchronous sets. The cluster moves to it only if a group has replicated data. */
-#define FEATURE_REPLICATION 2
-/* Feature level for cluster-wide locks. The cluster moves to it only when a program requests a lock. */
-#define FEATURE_LOCKS 3
-/* Feature level for the maintenance of one group, resource or node. The cluster moves to it at the first
- * use. */
-#define FEATURE_MAINTENANCE 4
-/* Feature level for live migration. The cluster moves to it only if a group uses live migration. */
-#define FEATURE_MIGRATION 5
-/* Feature level for `haven detach`. The cluster moves to it at the first use. */
-#define FEATURE_DETACH 6
-/* Feature level for freezing groups. Freezing requires that all voters support this level, but does not raise
- * the cluster's level. */
-#define FEATURE_FREEZE 7
-/* Feature level for the recovery rules that all nodes must apply alike, such as the handover of the
- * synchronous role. Like freezing, they do not raise the cluster's level. A change of the arbiter does. */
-#define FEATURE_RECOVERY 8
-/* Feature level for the comparison of DRBD's copies, which both nodes must configure alike. It does not raise the
- * cluster's level. */
+/* The level of the oldest release with which this one forms a cluster. Its features are used without a test. */
+#define FEATURE_BASE 8
+/* The comparison of DRBD's copies, which both nodes must configure alike, and the history of rule 55. */
 #define FEATURE_COMPARISON 9
 #define FEATURE_NEWEST     FEATURE_COMPARISON
 

@@ -266,17 +266,15 @@ static void decode_timing(struct reader *r, struct document_timing *t)
         fail_unless(r, !r->failed && timing_is_feasible(t->heartbeat, t->dead, t->lease_dead));
 }
 
-/* Reads the real heartbeat interval from DOCUMENT_FIELD_RETRANSMIT_TIMING, but only if that field matches
- * DOCUMENT_FIELD_TIMING. A leader with an older release may have changed DOCUMENT_FIELD_TIMING, and passed on
- * the outdated DOCUMENT_FIELD_RETRANSMIT_TIMING as an unknown field. */
+/* Releases up to 0.6.0 write a fifth of the failure timeout into DOCUMENT_FIELD_TIMING, and the real heartbeat
+ * interval here. In a stored state, this field is outdated unless it matches the other one. */
 static void decode_retransmit_timing(struct reader *r, struct document_timing *t)
 {
         struct document_timing extended;
 
         decode_timing(r, &extended);
-        if (!r->failed && document_needs_retransmission(&extended) && extended.dead.us == t->dead.us &&
-            extended.lease_dead.us == t->lease_dead.us &&
-            document_legacy_heartbeat_interval(&extended).us == t->heartbeat.us)
+        if (!r->failed && extended.dead.us == t->dead.us && extended.lease_dead.us == t->lease_dead.us &&
+            t->heartbeat.us == t->lease_dead.us / 5)
                 t->heartbeat = extended.heartbeat;
 }
 

@@ -189,27 +189,14 @@ static void put_nodes(struct writer *w, const struct document *d)
         writer_end_part(w, nodes);
 }
 
-bool document_needs_retransmission(const struct document_timing *t)
+static void put_timing(struct writer *w, const struct document_timing *t)
 {
-        struct timing derived = timing_derive_transitional(t->heartbeat, t->dead, t->lease_dead);
+        uint8_t *content = writer_begin_field(w, DOCUMENT_FIELD_TIMING);
 
-        return timing_uses_retransmission(&derived);
-}
-
-static void put_timing_field(struct writer *w, enum document_field tag, span heartbeat,
-                             const struct document_timing *t)
-{
-        uint8_t *content = writer_begin_field(w, tag);
-
-        writer_put_u64(w, (uint64_t)heartbeat.us);
+        writer_put_u64(w, (uint64_t)t->heartbeat.us);
         writer_put_u64(w, (uint64_t)t->dead.us);
         writer_put_u64(w, (uint64_t)t->lease_dead.us);
         writer_end_part(w, content);
-}
-
-span document_legacy_heartbeat_interval(const struct document_timing *t)
-{
-        return document_needs_retransmission(t) ? span_us(t->lease_dead.us / 5) : t->heartbeat;
 }
 
 static void put_voters(struct writer *w, const struct document *d)
@@ -240,12 +227,9 @@ static void put_document_fields(struct writer *w, const struct document *d)
         if (d->group_count)
                 put_groups(w, d);
         if (d->timing.heartbeat.us)
-                put_timing_field(w, DOCUMENT_FIELD_TIMING, document_legacy_heartbeat_interval(&d->timing),
-                                 &d->timing);
+                put_timing(w, &d->timing);
         if (d->voters)
                 put_voters(w, d);
-        if (d->timing.heartbeat.us && document_needs_retransmission(&d->timing))
-                put_timing_field(w, DOCUMENT_FIELD_RETRANSMIT_TIMING, d->timing.heartbeat, &d->timing);
         if (d->auto_tuning)
                 writer_end_part(w, writer_begin_field(w, DOCUMENT_FIELD_AUTO_TUNING));
         if (d->arbiter.state != DOCUMENT_ARBITER_UNRECORDED)

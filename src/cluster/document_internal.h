@@ -28,11 +28,10 @@ enum document_field {
         DOCUMENT_FIELD_GROUPS,          /* a length-prefixed entry for each group or lock */
         DOCUMENT_FIELD_TIMING,          /* heartbeat u64, dead u64, lease_dead u64, microseconds */
         DOCUMENT_FIELD_VOTERS,          /* voters u64, old_voters u64 */
-        /* Has the layout of DOCUMENT_FIELD_TIMING, but holds the real heartbeat interval; see
-         * document_needs_retransmission(). */
+        /* Has the layout of DOCUMENT_FIELD_TIMING, and is only read; see decode_retransmit_timing(). */
         DOCUMENT_FIELD_RETRANSMIT_TIMING,
         DOCUMENT_FIELD_AUTO_TUNING, /* a flag without content */
-        DOCUMENT_FIELD_ARBITER,     /* state u8, id u32, first_id u32; requires FEATURE_RECOVERY */
+        DOCUMENT_FIELD_ARBITER,     /* state u8, id u32, first_id u32 */
         DOCUMENT_FIELD_COUNT
 };
 
@@ -42,8 +41,8 @@ enum node_field {
         NODE_FIELD_FENCING,     /* a flag without content */
         NODE_FIELD_FENCED,      /* boot counter u64 at which the node was confirmed off */
         NODE_FIELD_NAME,        /* hash u32 of the node's name */
-        NODE_FIELD_MAINTENANCE, /* remaining time u64; requires FEATURE_MAINTENANCE */
-        NODE_FIELD_DETACHED,    /* a flag without content; requires FEATURE_DETACH */
+        NODE_FIELD_MAINTENANCE, /* remaining time u64 */
+        NODE_FIELD_DETACHED,    /* a flag without content */
         NODE_FIELD_COUNT
 };
 
@@ -54,13 +53,12 @@ enum group_field {
         GROUP_FIELD_FAILED,            /* mask u64 of the nodes on which the group has failed */
         GROUP_FIELD_UNCONFIRMED_STOPS, /* node u8, boot u64, epoch; repeated for each former owner */
         GROUP_FIELD_RUN_MODE,          /* run_mode u8; omitted for GROUP_SINGLE_OWNER */
-        /* sync_set u64, serial u32, initial_data u8. Omitted if the first two are 0. Requires
-         * FEATURE_REPLICATION. */
+        /* sync_set u64, serial u32, initial_data u8. Omitted if the first two are 0. */
         GROUP_FIELD_SYNC_SET,
-        GROUP_FIELD_LOCK,        /* the lock's name, 2 to 31 bytes; requires FEATURE_LOCKS */
-        GROUP_FIELD_MAINTENANCE, /* remaining time u64, resource u32; requires FEATURE_MAINTENANCE */
-        GROUP_FIELD_MIGRATION,   /* source u8, target u8, source_epoch, epoch; requires FEATURE_MIGRATION */
-        GROUP_FIELD_DATA_CHOICE, /* epoch; omitted if there is none */
+        GROUP_FIELD_LOCK,           /* the lock's name, 2 to 31 bytes */
+        GROUP_FIELD_MAINTENANCE,    /* remaining time u64, resource u32 */
+        GROUP_FIELD_MIGRATION,      /* source u8, target u8, source_epoch, epoch */
+        GROUP_FIELD_DATA_CHOICE,    /* epoch; omitted if there is none */
         GROUP_FIELD_FILES_IN_DOUBT, /* a flag without content */
         GROUP_FIELD_LAST_SYNC_SET,  /* node u8, version, voters u64, set u64 */
         GROUP_FIELD_REPAIR,         /* node u8, resource u32 */
@@ -78,8 +76,3 @@ enum field_scope { FIELD_SCOPE_DOCUMENT, FIELD_SCOPE_NODE, FIELD_SCOPE_GROUP };
 void document_find_unknown_fields(const struct document *d, enum field_scope place, uint32_t id,
                                   struct reader *ret_content, const uint8_t **ret_at,
                                   const uint8_t **ret_next);
-
-/* Returns whether heartbeats are so infrequent that lost messages must be retransmitted (timing/timing.h).
- * Older releases cannot retransmit, so DOCUMENT_FIELD_TIMING then gives them a shorter interval, and
- * DOCUMENT_FIELD_RETRANSMIT_TIMING has the real one. */
-bool document_needs_retransmission(const struct document_timing *t);

@@ -406,6 +406,8 @@ struct cluster {
         instant node_maintenance_since[CLUSTER_NODES_MAX];
 
         uint8_t unsupported_level; /* the unsupported feature level that was last logged */
+        bool has_joined;           /* this node no longer refuses an old peer (consensus/old_peers.c) */
+        instant peer_refused_at;   /* LONG_AGO: it has refused none */
         /* On the leader: the last version of the replicated state that changed the heartbeat timing, or else
          * this leader's first version. */
         struct version timing_version;

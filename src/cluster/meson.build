@@ -9,7 +9,7 @@ cluster_sources = files(
   'groups/remedy.c', 'groups/reports.c', 'groups/restart_with.c', 'groups/start_order.c', 'groups/unconfigured.c', 'placement/assignment.c',
   'placement/early_probe.c', 'placement/eligibility.c', 'placement/obstacles.c',
   'placement/leader_decisions.c', 'placement/placement.c', 'placement/planned.c', 'placement/retry.c', 'placement/what_if.c',
-  'replication/mirror_placement.c', 'replication/replication.c', 'consensus/forced_quorum.c', 'consensus/history.c',
+  'replication/mirror_placement.c', 'replication/replication.c', 'consensus/forced_quorum.c', 'consensus/history.c', 'consensus/old_peers.c',
   'replication/fetch.c', 'replication/handover.c', 'replication/slow_replicas.c', 'replication/status_text.c',
   'replication/sync_set.c', 'status/explain.c',
   'status/placement_text.c', 'status/queries.c', 'status/quorum_status.c',

@@ -214,7 +214,7 @@ struct group_report {
         /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */
         struct epoch migration_epoch;
         enum freeze_phase freeze;
-        enum verification verification; /* always VERIFICATION_PASSED from an older release */
+        enum verification verification;
         /* The group runs on that node, and a switchover would do harm now, for example lose data. */
         bool pinned;
         /* With OWNERSHIP_STOPPING: the stop waits for programs of `haven run`, and the group serves meanwhile. With
@@ -238,11 +238,8 @@ enum cluster_command_type {
         COMMAND_MAINTENANCE_OFF,
         COMMAND_FENCE,
         COMMAND_CONFIRM_OFF, /* an operator confirms that the node is off */
-        /* Promote the given node's copy of the data, and accept the loss of any writes that it lacks.
-         * Releases below FEATURE_REPLICATION do not know this command. */
+        /* Promote the given node's copy of the data, and accept the loss of any writes that it lacks. */
         COMMAND_ACCEPT_LOSS,
-        /* A release below FEATURE_MAINTENANCE rejects any message that carries one of the following
-         * commands. */
         COMMAND_GROUP_MAINTENANCE_ON,
         COMMAND_GROUP_MAINTENANCE_OFF,
         COMMAND_NODE_MAINTENANCE_ON,
@@ -278,7 +275,7 @@ struct cluster_command_result {
  * and in the first message after a pause. */
 struct delay_report {
         bool present;
-        bool retransmits; /* the sender retransmits unanswered messages; older releases do not */
+        bool retransmits; /* always set, because 0.6.0 otherwise shortens the heartbeat interval */
         span stall;       /* how long the sender was stalled just before this report; 0: not at all */
         /* Time since the worst delay. It is sent instead of `summary.when`, because the nodes' clocks are not
          * comparable. */
@@ -345,21 +342,21 @@ struct message {
         struct cluster_command_result result;
         bool has_document; /* `document` holds the sender's newest replicated state */
         /* The errno value with which the sender fails to write its state; 0: no error. While the error lasts,
-         * the sender does not vote. Older releases do not send this field. */
+         * the sender does not vote. */
         uint8_t disk_error;
         /* Bit i: the sender cannot run group[i] yet, because it lacks a carrier, an interface or its own
-         * address. `degraded` is then set too. Older releases do not send this field. */
+         * address. `degraded` is then set too. */
         uint64_t not_ready;
         /* The amount by which failing health checks lower the sender's preference score. The sender remains
-         * eligible. Older releases do not send this field. */
+         * eligible. */
         uint16_t penalty;
-        /* Measured delays for tuning the heartbeat timing. Older releases do not send this field. */
+        /* Measured delays for tuning the heartbeat timing. */
         struct delay_report delays;
-        /* Restart times of groups that cannot be frozen. Older releases do not send this field. */
+        /* Restart times of groups that cannot be frozen. */
         struct restart_report restart;
         struct history_report history;
         /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;
-         * "" for none. Older releases do not send this field. */
+         * "" for none. */
         char lock[DOCUMENT_NAME_SIZE];
         uint8_t group_count;
         uint8_t replica_count;

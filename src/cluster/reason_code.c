@@ -262,9 +262,8 @@ static const char *const code_names[CODE_COUNT] = {
         /* Manual: @event member: All nodes now run a release that supports certain new cluster features,
          * so the cluster has enabled those features. */
         [CODE_FEATURE_LEVEL_RAISED] = "feature-level-raised",
-        /* Manual: @event member: The cluster uses features that this node's release does not support.
-         * @group: A node runs a release that does not support replicated data. Remedy: Upgrade all nodes.
-         * @eligibility: A node runs a release that does not support replicated data. */
+        /* Manual: @event member: This node's release is too old for the cluster, or havend stops because the
+         * release of the named node is too old for this node. */
         [CODE_UPGRADE_REQUIRED] = "upgrade-required",
         /* Manual: @event config: The node's configuration differs from this node's. */
         [CODE_CONFIG_DIFFERS] = "config-differs",

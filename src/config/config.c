@@ -163,7 +163,7 @@ span config_min_failure_timeout(const struct config *c)
          * faster. */
         span holds = c->dead_least.us > 0 ? estimate_reload_time(c)
                                           : span_max(estimate_reload_time(c), estimate_core_restart_time(c));
-        return tuning_shortest_timeout(holds, cheap, TUNING_TIMEOUT_MAX, true);
+        return tuning_shortest_timeout(holds, cheap, TUNING_TIMEOUT_MAX);
 }
 
 /* Searches an array of `count` structs of `size` bytes, each of which begins with a name. Returns the index

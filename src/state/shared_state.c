@@ -72,7 +72,7 @@ int shared_state_map(int fd, struct shared_state **ret_ledger)
         struct shared_state *shared = map_memfd(fd);
         if (!shared)
                 return -errno;
-        if (shared->magic != SHARED_STATE_MAGIC || shared->version == 0 ||
+        if (shared->magic != SHARED_STATE_MAGIC || shared->version < SHARED_STATE_VERSION_MIN ||
             shared->version > SHARED_STATE_VERSION) {
                 shared_state_unmap(shared);
                 return -EBADMSG;
@@ -239,7 +239,7 @@ bool shared_group_mark_free(struct shared_group *g)
 struct shared_address *shared_address_find(struct shared_state *shared, const struct ip *ip, uint8_t prefix,
                                            uint32_t ifindex)
 {
-        for (size_t i = 0; i < shared_address_capacity(shared); i++) {
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++) {
                 struct shared_address *a = shared_address_at(shared, i);
                 if (shared_entry_get_state(&a->state) != SHARED_ENTRY_FREE && ip_equal(&a->ip, ip) &&
                     a->prefix == prefix && a->ifindex == ifindex)
@@ -256,7 +256,7 @@ struct shared_address *shared_address_mark_held(struct shared_state *shared, con
         if (a)
                 return shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD ? a : NULL;
         bool watched = shared_state_has_held_entry(shared);
-        for (size_t i = 0; i < shared_address_capacity(shared); i++) {
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++) {
                 a = shared_address_at(shared, i);
                 if (shared_entry_get_state(&a->state) != SHARED_ENTRY_FREE)
                         continue;
@@ -287,7 +287,7 @@ bool shared_state_has_held_entry(struct shared_state *shared)
         for (size_t i = 0; i < GROUPS_MAX; i++)
                 if (shared_entry_get_state(&shared->group[i].state) == SHARED_ENTRY_HELD)
                         return true;
-        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++)
                 if (shared_entry_get_state(&shared_address_at(shared, i)->state) == SHARED_ENTRY_HELD)
                         return true;
         return false;

@@ -6,7 +6,7 @@
  * lease expires and haven-core has not released the resources, the supervisor releases those that the ledger
  * lists (rule 18). Fields that both processes write are atomic. The ledger contains no pointers.
  *
- * The ledger survives `haven restart`, so a later release must be able to read the ledger of an earlier one.
+ * The ledger survives `haven restart`, so a later release must be able to read the ledger of the previous one.
  * New fields may only be appended to struct shared_state, where the memory already exists and is zero. Each
  * such change increments SHARED_STATE_VERSION, and a zero in a new field must select the behavior of the
  * earlier release. A release refuses a ledger with a later layout, so a downgrade requires stopping and
@@ -21,14 +21,16 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-#define SHARED_STATE_MAGIC   0x4841564eu
-#define SHARED_STATE_VERSION 8
+#define SHARED_STATE_MAGIC       0x4841564eu
+#define SHARED_STATE_VERSION     8
+#define SHARED_STATE_VERSION_MIN 8 /* of the previous release */
 /* size of the shared memory, which is the same in all layout versions; untouched pages use no RAM */
 #define SHARED_STATE_SIZE 65536
-/* entries in shared_state.address, which exists in all layout versions */
+/* entries in shared_state.address */
 #define SHARED_ADDRESSES_MAX 256
-/* entries in shared_state.extra_address; see shared_address_capacity() */
+/* entries in shared_state.extra_address */
 #define SHARED_EXTRA_ADDRESSES_MAX 768
+#define SHARED_ADDRESS_CAPACITY    (SHARED_ADDRESSES_MAX + SHARED_EXTRA_ADDRESSES_MAX)
 #define WATCHDOG_STATE_ARMED       1
 #define RESET_REASON_STOP_FAILED   1 /* reason for resetting the machine: a group has failed to stop */
 /* reason for resetting the machine: this node has received a poison pill */
@@ -81,7 +83,8 @@ struct shared_state {
         uint64_t boot;
         uint32_t core; /* number of haven-core processes that the supervisor has started */
         /* The time (CLOCK_BOOTTIME) until which this node may run its groups. haven-core extends this lease,
-         * and the supervisor releases the resources by force if it expires. */
+         * and the supervisor releases the resources by force if it expires.
+         * INSTANT_NEVER means that the node is detached: its groups keep running without a lease (rule 39). */
         _Atomic int64_t lease_end_us;
         /* The election term. This field and the next two record what this node has told the other nodes
          * (struct cluster_shared_state). They are read only after a restart of haven-core, so that the new
@@ -102,7 +105,6 @@ struct shared_state {
         char cgroup_root[SHARED_STATE_PATH_SIZE];
         struct shared_group group[GROUPS_MAX];
         struct shared_address address[SHARED_ADDRESSES_MAX];
-        /* The following fields were added in layout version 2. */
         /* group[i] has data that only one node may write at a time; set by haven-core */
         uint8_t exclusive_data[GROUPS_MAX];
         char watchdog_device[256]; /* The watchdog device and timeout that haven-core requests. */
@@ -118,31 +120,22 @@ struct shared_state {
         /* A request to the supervisor to reset the machine: RESET_REASON_* or 0. Set by haven-core or
          * haven-pill. */
         _Atomic uint32_t reset_wanted;
-        /* The following fields were added in layout version 3. */
         /* Bit i is set if a message from node i has arrived since the supervisor started. Kept here so that
          * it survives a restart of haven-core. */
         alignas(8) uint64_t heard;
         /* The time by which haven-core plans to wake up again; 0 if it has not set one yet. */
         _Atomic int64_t next_wakeup_us;
-        /* The following field was added in layout version 4. */
         /* the synchronous replica request of group[i], which must survive a restart of haven-core */
         struct shared_sync_set_request sync_request[GROUPS_MAX];
-        /* The following field was added in layout version 5. */
         /* This node knows that its replicated state is the newest in the cluster. Kept here so that it
          * survives a restart of haven-core. */
         bool has_newest_state;
-        /* The following field was added in layout version 6. */
         /* if group[i] stands for a cluster-wide lock instead of a resource group, the name of that lock */
         char lock[GROUPS_MAX][DOCUMENT_NAME_SIZE];
-        /* The following fields were added in layout version 7. */
-        /* Nonzero if the supervisor also removes the addresses in `extra_address` when the lease expires. A
-         * supervisor from an older version of haven does not, and `extra_address` must then stay unused. */
+        /* This field and `can_detach` are always set, because the haven-core of 0.6.0 tests them. */
         uint32_t has_extra_addresses;
         struct shared_address extra_address[SHARED_EXTRA_ADDRESSES_MAX];
-        /* The following fields were added in layout version 8. From this version on, a `lease_end_us` of
-         * INSTANT_NEVER means that the node is detached: its groups keep running without a lease after
-         * `haven detach` (rule 39). */
-        bool can_detach;       /* the supervisor understands CORE_MSG_DETACHED */
+        bool can_detach;
         bool watchdog_disarms; /* the armed watchdog can be switched off */
         /* Set by haven-core if it can freeze a group when the lease expires, and the eBPF lease filter blocks
          * the addresses. If the lease expires during a pause of the machine, the supervisor then gives
@@ -155,7 +148,7 @@ struct shared_state {
 int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd);
 /* Maps the existing shared memory state, and raises its layout version to SHARED_STATE_VERSION. Called by
  * haven-core, and by a new supervisor after `haven restart`. Returns 0, -EBADMSG if the file has other
- * content or a newer layout, or another negative errno. */
+ * content or an unsupported layout, or another negative errno. */
 int shared_state_map(int fd, struct shared_state **ret_ledger);
 void shared_state_unmap(struct shared_state *shared);
 /* Makes the supervisor examine the shared memory at once. */
@@ -218,13 +211,7 @@ void shared_group_mark_epoch_ended(struct shared_group *g, struct epoch epoch);
  * stopped, its current epoch counts too. */
 struct epoch shared_group_last_ended_epoch(struct shared_group *g);
 
-/* Returns the number of address entries that may be used. The number is lower under a supervisor from an
- * older version of haven, which would not remove the additional addresses when the lease expires.
- * shared_address_at() returns the entry with a given index. */
-static inline size_t shared_address_capacity(const struct shared_state *shared)
-{
-        return SHARED_ADDRESSES_MAX + (shared->has_extra_addresses ? SHARED_EXTRA_ADDRESSES_MAX : 0);
-}
+/* Returns the entry with an index below SHARED_ADDRESS_CAPACITY. */
 static inline struct shared_address *shared_address_at(struct shared_state *shared, size_t i)
 {
         return i < SHARED_ADDRESSES_MAX ? &shared->address[i]

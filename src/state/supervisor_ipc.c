@@ -43,8 +43,9 @@ int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance)
         if (in.shared->wake_fd != -1 && fcntl(in.shared->wake_fd, F_SETFD, FD_CLOEXEC) == -1)
                 return -errno;
         in.shared_fd = ledger_fd;
-        int lease_fd = take_fd_from_env(ENV_LEASE_FD);
-        in.lease_fd = lease_fd < 0 ? -1 : lease_fd;
+        in.lease_fd = take_fd_from_env(ENV_LEASE_FD);
+        if (in.lease_fd < 0)
+                return in.lease_fd;
         const char *program = getenv(ENV_HAVEND_PATH);
         if (program)
                 text_copy(in.program, sizeof(in.program), program);
@@ -64,8 +65,7 @@ void supervisor_ipc_renew_lease(const struct supervisor_ipc *in, instant lease_e
          * Wake the supervisor, so that it sees the new lease. */
         if (was_detached)
                 shared_state_wake_supervisor(in->shared);
-        if (in->lease_fd != -1)
-                supervisor_set_timerfd(in->lease_fd, instant_add(lease_end, FORCED_RELEASE_DELAY));
+        supervisor_set_timerfd(in->lease_fd, instant_add(lease_end, FORCED_RELEASE_DELAY));
 }
 
 int supervisor_ipc_send(const struct supervisor_ipc *in, const char *line)

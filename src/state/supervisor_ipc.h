@@ -8,7 +8,6 @@
  *   HAVEN_CONTROL_FD  A socket on which haven-core writes the CORE_MSG_* lines. The supervisor writes nothing.
  *   HAVEN_LEASE_FD    A timerfd that wakes the supervisor to check whether the lease has expired.
  *                     haven-core postpones it with each renewal, so it does not fire in normal operation.
- *                     Supervisors of earlier releases do not pass it.
  *
  * The supervisor sends only signals:
  *
@@ -41,7 +40,8 @@
  * Before this message, haven-core may write errors to standard error. Afterward, nobody reads standard error
  * unless havend runs in the foreground. */
 #define CORE_MSG_READY "READY"
-/* haven-core holds no resources and is about to exit with status 0. The supervisor then exits too. */
+/* haven-core holds no resources and is about to exit with status 0, or with HAVEND_EXIT_CONFIG if it has refused
+ * an old peer. The supervisor then exits with that status too. */
 #define CORE_MSG_STOPPED "STOPPED"
 /* haven-core is about to exit with status 0 and leave the groups running (rule 39). The supervisor then does
  * the same. */
@@ -63,8 +63,8 @@
 enum havend_exit {
         HAVEND_EXIT_OK = 0,
         HAVEND_EXIT_FAILURE = 1,
-        /* An error in the configuration or the command line. A restart does not help until an operator fixes
-         * it. */
+        /* An error in the configuration or the command line, or releases that do not work together. A restart
+         * does not help until an operator fixes it. */
         HAVEND_EXIT_CONFIG = 2,
         HAVEND_EXIT_DETACHED = 3,  /* after `haven detach`; havend must not be restarted */
         HAVEND_EXIT_NO_CORE = 127, /* haven-core could not be executed */
@@ -82,7 +82,7 @@ struct supervisor_ipc {
         int shared_fd;
         int liveness_fd;
         int control_fd;
-        int lease_fd; /* the supervisor's timerfd for lease expiry; -1 if the supervisor passed none */
+        int lease_fd;            /* the supervisor's timerfd for lease expiry */
         char program[PATH_SIZE]; /* path of havend, or "" if it is unknown */
 };
 

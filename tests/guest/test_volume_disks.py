@@ -129,8 +129,14 @@ def test_an_upgrade_copies_nothing_and_a_snapshot_from_before_it_gets_a_complete
     c.power_cut(c.active)
     c.rows.wait_more(c.story, timeout=120)
     disk_faults.revert(c.machine(c.active))
-    c[c.active].program = EARLIER
+    reverted = c[c.active]
+    reverted.program = EARLIER
     c.power_on(c.active)
+    wait_problem(c, "release-too-old", c.active)
+    reverted.stop()
+    reverted.program = havend_program()
+    reverted.start()
+    c.wait(lambda: "was reverted to a snapshot" in reverted.log(), "the revert is recognized", 120)
     check_failover(c, checksum)
 
 

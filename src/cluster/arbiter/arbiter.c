@@ -105,7 +105,7 @@ void arbiter_postpone_request(struct cluster *c, instant asked)
 
 void arbiter_wait_for_peer_heartbeats(struct cluster *c)
 {
-        if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK || !freeze_is_supported(c))
+        if (arbiter_active_type(c) != CLUSTER_ARBITER_WEAK)
                 return;
         c->listen_until = instant_add(c->now, c->timing.election);
         c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.peer_interval));
@@ -173,11 +173,6 @@ bool cluster_is_changing_arbiter(const struct cluster *c)
                (a->state == DOCUMENT_ARBITER_VOTES && a->id != c->settings->arbiter_id);
 }
 
-bool cluster_can_record_arbiter(const struct cluster *c)
-{
-        return recovery_is_supported(c);
-}
-
 bool cluster_record_arbiter(struct cluster *c, instant now)
 {
         const struct document *d = &c->state.document;
@@ -190,9 +185,8 @@ bool cluster_record_arbiter(struct cluster *c, instant now)
 void arbiter_record_if_requested(struct cluster *c)
 {
         if (c->state.document.arbiter.state != DOCUMENT_ARBITER_UNRECORDED ||
-            instant_reached(c->now, c->record_arbiter_until) || !cluster_can_record_arbiter(c))
+            instant_reached(c->now, c->record_arbiter_until))
                 return;
-        leader_raise_feature_level(c, FEATURE_RECOVERY);
         document_edit(c)->arbiter = (struct document_arbiter){.state = DOCUMENT_ARBITER_VOTES,
                                                               .id = c->settings->arbiter_id,
                                                               .first_id = c->settings->arbiter_id};

@@ -154,15 +154,6 @@ static void add_unconfirmed_stop(const struct cluster *c, uint8_t g, struct assi
                 .node = node, .boot = highest_known_boot_count(c, node), .epoch = epoch};
 }
 
-/* Returns whether the group is configured to begin in maintenance, but the cluster has not reached the
- * feature level FEATURE_MAINTENANCE yet. Such a group is added to the replicated state only when all nodes
- * are online (leader_find_or_add_group()), and cannot start before that. */
-static bool group_awaits_maintenance_support(const struct cluster *c, uint8_t g)
-{
-        return !group_assignment(c, g) && c->settings->group[g].policy.initial_state == INITIAL_MAINTENANCE &&
-               c->state.document.feature_level < FEATURE_MAINTENANCE;
-}
-
 /* Records unconfirmed stops for the node, on the assumption that it may be running any group with exclusive
  * data that this node is not running. Also discards the record that the node is off. */
 static void assume_node_runs_groups(struct cluster *c, uint8_t node)
@@ -173,7 +164,7 @@ static void assume_node_runs_groups(struct cluster *c, uint8_t node)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct cluster_group *group = &c->settings->group[g];
                 if (!has_exclusive_data(c, group) || !is_in_node_list(group, node) ||
-                    c->ownership[g].state >= OWNERSHIP_STARTING || group_awaits_maintenance_support(c, g))
+                    c->ownership[g].state >= OWNERSHIP_STARTING)
                         continue;
                 struct assignment *a = maintenance_add_group(d, group);
                 if (a && !has_unconfirmed_stop(a, node))
@@ -228,8 +219,7 @@ void fencing_assume_active_after_commit(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         if (peer_is_online(c, i) || c->ownership[g].state >= OWNERSHIP_STARTING ||
-                            !peer_may_start_group_unnoticed(c, g, i) ||
-                            group_awaits_maintenance_support(c, g))
+                            !peer_may_start_group_unnoticed(c, g, i))
                                 continue;
                         struct assignment *a =
                                 maintenance_add_group(document_edit(c), &c->settings->group[g]);

@@ -69,8 +69,7 @@ static bool is_election_possible(const struct cluster *c)
 static bool may_force_quorum(const struct cluster *c)
 {
         return has_cluster_state(c, c->settings->self) && cluster_node_indices_match(c) && !c->leaving &&
-               !c->persistence.error && !cluster_has_lease(c, c->now) && !is_election_possible(c) &&
-               recovery_is_supported(c);
+               !c->persistence.error && !cluster_has_lease(c, c->now) && !is_election_possible(c);
 }
 
 /* The lost nodes may have served clients after the last version that this node has. */
@@ -196,8 +195,7 @@ bool cluster_lost_quorum_remedy(const struct cluster *c, char *text, size_t size
                         "no node has a cluster state; run 'haven init' on every node, and then restart havend there");
                 return true;
         }
-        if (!with_state || !recovery_is_supported(c) ||
-            (has_cluster_state(c, c->settings->self) && is_election_possible(c)))
+        if (!with_state || (has_cluster_state(c, c->settings->self) && is_election_possible(c)))
                 return false;
         uint64_t undeclared = undeclared_missing_nodes(c);
         uint8_t survivor = c->declared_off ? c->settings->self : first_node(with_state);

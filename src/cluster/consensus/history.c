@@ -129,8 +129,10 @@ void history_record_peer(struct cluster *c, const struct message *m)
         int order = history_mark_compare(m->history.own, *heard);
 
         c->history.confirmed_by |= 1ULL << m->from;
-        /* An earlier release drops the node's history, so the next upgrade would look like a revert. */
-        if (m->history.present ? order > 0 : order != 0) {
+        /* A downgrade drops the node's history, so the next upgrade would look like a revert. Once the feature level
+         * forbids a downgrade, a peer without history has really gone back in time. */
+        bool may_be_downgraded = c->state.document.feature_level < FEATURE_COMPARISON;
+        if (m->history.present ? order > 0 : order != 0 && may_be_downgraded) {
                 *heard = m->history.own;
                 c->history.is_unsaved = true;
         }

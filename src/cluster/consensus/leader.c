@@ -230,6 +230,9 @@ void leader_start_term(struct cluster *c)
                 owner_history_forget(c);
         }
         membership_record_members(c);
+        /* A node that does not support this level refuses the new version, and so gets no lease (rule 27). */
+        if (d->feature_level < FEATURE_BASE)
+                d->feature_level = FEATURE_BASE;
         d->version = (struct version){.term = c->state.term, .author = c->settings->self, .n = 1};
         membership_init_timing(c);
         if (c->weakly_elected)

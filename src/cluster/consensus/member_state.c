@@ -2,25 +2,6 @@
  * expiry of timed standby and maintenance. */
 #include "cluster/cluster_internal.h"
 
-/* Returns the feature level that the cluster needs, up to the level `known` that all members support. The
- * level is kept as low as possible, so that a cluster that does not use a feature can still be downgraded to
- * a release without that feature. */
-static uint8_t required_feature_level(const struct cluster *c, uint8_t known)
-{
-        bool copies = false;
-
-        if (known > FEATURE_NEWEST)
-                return known;
-        for (uint8_t g = 0; g < c->settings->group_count; g++)
-                if (known >= FEATURE_MIGRATION && c->settings->group[g].migrates)
-                        return FEATURE_MIGRATION;
-        if (known >= FEATURE_LOCKS && locks_are_in_use(c))
-                return FEATURE_LOCKS;
-        for (uint8_t g = 0; g < c->settings->group_count; g++)
-                copies |= is_replicated(c, g);
-        return known >= FEATURE_REPLICATION && copies ? FEATURE_REPLICATION : 1;
-}
-
 /* Returns the highest feature level that all voters support, or 0 if a voter is missing. The level is raised
  * only when all voters are online, so that no node is left behind (rule 27). */
 static uint8_t common_feature_level(const struct cluster *c)
@@ -40,8 +21,10 @@ static uint8_t common_feature_level(const struct cluster *c)
         return level;
 }
 
-void leader_raise_feature_level(struct cluster *c, uint8_t level)
+static void raise_feature_level(struct cluster *c)
 {
+        uint8_t level = common_feature_level(c);
+
         if (level <= c->state.document.feature_level)
                 return;
         document_edit(c)->feature_level = level;
@@ -49,13 +32,6 @@ void leader_raise_feature_level(struct cluster *c, uint8_t level)
                 c, EVENT_MEMBER, CODE_FEATURE_LEVEL_RAISED, "",
                 "all nodes support feature level %u, which is now in effect (the feature level is the version of the cluster protocol)",
                 level);
-}
-
-bool leader_require_feature_level(struct cluster *c, uint8_t level)
-{
-        if (common_feature_level(c) >= level)
-                leader_raise_feature_level(c, level);
-        return c->state.document.feature_level >= level;
 }
 
 /* Returns whether the remaining time `left` of a timed standby or maintenance must be updated in the
@@ -113,8 +89,6 @@ static void expire_all_maintenance(struct cluster *c)
 {
         struct document *d = &c->state.document;
 
-        if (d->feature_level < FEATURE_MAINTENANCE)
-                return;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 expire_maintenance(c, &d->member[i].maintenance, &c->node_maintenance_since[i],
                                    cluster_node_name(c, i));
@@ -168,10 +142,7 @@ static void record_watchdog_timeout(struct cluster *c, uint8_t node)
 
 void leader_update_members(struct cluster *c)
 {
-        uint8_t common = common_feature_level(c);
-
-        if (common)
-                leader_raise_feature_level(c, required_feature_level(c, common));
+        raise_feature_level(c);
         membership_update_as_leader(c);
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 const struct member *m = &c->state.document.member[i];

@@ -147,17 +147,6 @@ static void log_deferred_change(struct cluster *c, const char *why, uint8_t node
         c->deferral_node = node;
 }
 
-/* Returns whether automatic tuning wants only a shorter heartbeat interval. That change is safe even while a
- * voter is offline. A node with an older release needs the shorter interval, because it does not retransmit
- * unanswered messages. */
-static bool only_shortens_heartbeat(const struct cluster *c, const struct timing *wanted)
-{
-        const struct document_timing *now = &c->state.document.timing;
-
-        return tuning_is_active(c) && wanted->dead.us == now->dead.us &&
-               wanted->dead.us == now->lease_dead.us && wanted->heartbeat.us < now->heartbeat.us;
-}
-
 static void advance_timing_change(struct cluster *c)
 {
         const struct document_timing now = c->state.document.timing;
@@ -172,7 +161,7 @@ static void advance_timing_change(struct cluster *c)
                 return;
         }
         const char *why = find_config_change_blocker(c, voters_all(c), &node);
-        if (why && !only_shortens_heartbeat(c, file)) {
+        if (why) {
                 log_deferred_change(c, why, node, "the heartbeat timing (settings 'heartbeat' and 'dead')");
                 return;
         }

@@ -72,6 +72,9 @@ struct peer_fencing_state {
         bool limit_logged;
 };
 
+/* What the peer's description shows (old_peers.c). */
+enum peer_release { PEER_RELEASE_UNKNOWN, PEER_RELEASE_ACCEPTED, PEER_RELEASE_TOO_OLD };
+
 /* This node's view of one peer. */
 struct peer {
         /* The fields that every step of the state machine reads come first, to keep them close together in
@@ -97,7 +100,7 @@ struct peer {
         bool mismatch_logged; /* the peer's configuration differs, as last logged */
         bool prevoted, voted; /* the peer supports this node's candidacy */
         bool reports_delays;  /* the peer has reported its measured delays, which are in `delays` */
-        bool retransmits;     /* the peer retransmits unanswered messages */
+        enum peer_release release;
         struct peer_status status;
         struct incarnation incarnation;
         uint32_t heard_seq; /* sequence number of the peer's newest message */
@@ -126,7 +129,6 @@ struct peer {
          * reported in it */
         instant stalled_at;
         span stall;
-        span time_without_report; /* how long the peer has sent messages without a delay report */
         /* times of this node's last and next delay report to the peer */
         instant delay_report_sent, delay_report_due;
         /* the peer's latest report for restart_cost.c; cleared when the peer restarts */

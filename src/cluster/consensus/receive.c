@@ -39,6 +39,7 @@ static void handle_peer_restart(struct cluster *c, uint8_t from, struct incarnat
                             rebooted ? "havend" : "the haven-core process");
         p->incarnation = incarnation;
         p->first_heard = c->now;
+        p->release = PEER_RELEASE_UNKNOWN;
         p->heard_seq = p->proven_seq = p->leader_seq = 0;
         p->prevoted = p->voted = p->prevote_given = false;
         p->result = (struct cluster_command_result){0};

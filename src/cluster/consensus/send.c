@@ -211,12 +211,7 @@ static void attach_command_or_result(struct cluster *c, uint8_t to, struct messa
 {
         struct peer *p = &c->peer[to];
 
-        bool known = command_is_ready(c) &&
-                     (c->command[0].type != COMMAND_ACCEPT_LOSS || replication_is_supported(c));
-
-        if (known && command_is_scoped_maintenance(c->command[0].type))
-                known = p->status.feature_level >= FEATURE_MAINTENANCE;
-        if (known && is_follower_of(c, to) && cluster_node_indices_match(c))
+        if (command_is_ready(c) && is_follower_of(c, to) && cluster_node_indices_match(c))
                 m->command = c->command[0];
         if (c->role == ROLE_LEADER && p->result.id &&
             version_compare(c->committed.version, p->result_due) >= 0)

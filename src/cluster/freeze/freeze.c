@@ -14,11 +14,6 @@
  * freeze and resume the group at every heartbeat. */
 #define RESUME_INTERVAL_MIN span_ms(250)
 
-bool freeze_is_supported(const struct cluster *c)
-{
-        return cluster_voters_support(c, FEATURE_FREEZE);
-}
-
 /* Returns whether this node holds a group that `g` may depend on, and that cannot be frozen. Such a group is
  * stopped when the lease ends, so `g` must stop too. */
 static bool has_unfreezable_dependency(const struct cluster *c, uint8_t g)
@@ -64,7 +59,7 @@ static bool can_freeze(const struct cluster *c, uint8_t g)
                                                span_multiply(c->timing.dead, 2)),
                                    c->shared.lease_end))
                         return false;
-        return t->state == OWNERSHIP_STARTED && !has_unfreezable_dependency(c, g) && freeze_is_supported(c);
+        return t->state == OWNERSHIP_STARTED && !has_unfreezable_dependency(c, g);
 }
 
 bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
@@ -469,9 +464,5 @@ struct freeze_prediction cluster_predict_freeze(const struct cluster *c, uint8_t
         int other = unfreezable_dependency(c, group, node);
         if (other >= 0)
                 return (struct freeze_prediction){FREEZE_OBSTACLE_DEPENDENCY, (uint8_t)other};
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (is_voter(c, i) && (is_self(c, i) ? cluster_supported_feature_level(c)
-                                                     : c->peer[i].status.feature_level) < FEATURE_FREEZE)
-                        return (struct freeze_prediction){FREEZE_OBSTACLE_OLD_VERSION, i};
         return (struct freeze_prediction){.obstacle = FREEZE_OBSTACLE_NONE};
 }

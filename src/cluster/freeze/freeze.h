@@ -46,8 +46,6 @@ static inline bool freeze_allows_handback(const struct cluster *c, uint8_t g)
 
 /* --- freeze.c: the groups of this node --- */
 
-/* Returns whether all voters run a release that understands frozen groups. */
-bool freeze_is_supported(const struct cluster *c);
 /* Freezes the group if possible. Returns false if the caller must stop the group instead. `why` is for the
  * event log. */
 bool freeze_begin(struct cluster *c, uint8_t g, const char *why);

@@ -50,7 +50,7 @@ static bool colocated_groups_may_resume(const struct cluster *c, uint8_t g)
 
 bool park_should_keep_frozen(const struct cluster *c, uint8_t g)
 {
-        if (!park_is_possible(c, g) || !freeze_is_supported(c))
+        if (!park_is_possible(c, g))
                 return false;
         if (colocated_groups_may_resume(c, g))
                 return true;

@@ -95,7 +95,7 @@ void detach_update_as_leader(struct cluster *c)
                         cluster_log(c, EVENT_MEMBER, CODE_NODE_ATTACHED, cluster_node_name(c, i),
                                     "no longer detached; haven manages the node's groups again");
                 } else if (!is_marked_detached(c, i) && has_requested_detach(c, i) &&
-                           !fencing_is_node_off(c, i) && leader_require_feature_level(c, FEATURE_DETACH)) {
+                           !fencing_is_node_off(c, i)) {
                         document_edit(c)->member[i].detached = true;
                 }
         }
@@ -145,10 +145,6 @@ static bool is_blocked_by_nodes(struct cluster *c)
                 if (self ? c->leaving : !peer_is_online(c, i) || c->peer[i].status.leaving)
                         return refuse_detach(c, COMMAND_ERR_NOT_POSSIBLE, "", name,
                                              " is offline or stopping; all nodes must be online");
-                if (!self && c->peer[i].status.feature_level < FEATURE_DETACH)
-                        return refuse_detach(
-                                c, COMMAND_ERR_OLD_RELEASE, "", name,
-                                " runs an earlier release, which would start this node's groups a second time; upgrade that node first");
                 if (!is_voter(c, i) || (self ? !c->valid : !peer_is_valid_voter(c, i)) ||
                     persistence_has_write_error(c, i) || fencing_is_node_off(c, i))
                         return refuse_detach(c, COMMAND_ERR_NOT_POSSIBLE, "", name,

@@ -13,6 +13,7 @@
 #include "cluster/groups/keep.h"
 #include "cluster/groups/policies.h"
 
+#include "cluster/consensus/old_peers.h"
 #include "cluster/placement/placement.h"
 #include "cluster/placement/retry.h"
 
@@ -170,7 +171,7 @@ void everywhere_update_local_state(struct cluster *c, uint8_t g)
         switch (ownership->state) {
         case OWNERSHIP_NONE:
                 if (wanted && epoch_compare(a->epoch, ownership->sealed) > 0 &&
-                    !start_order_pending_dependency(c, g))
+                    !start_order_pending_dependency(c, g) && !old_peers_must_wait(c))
                         ownership_start_group(c, g, a->epoch);
                 if (!a || a->run_mode != GROUP_SINGLE_OWNER)
                         return;

@@ -18,12 +18,6 @@
  * that state. */
 #define UNUSED_LOCK_TIMEOUT span_s(1)
 
-/* Returns whether all members support locks. Until then, no lock is granted. */
-static bool are_locks_supported(const struct cluster *c)
-{
-        return c->state.document.feature_level >= FEATURE_LOCKS;
-}
-
 /* Returns whether a program on the node requests or holds the lock. */
 static bool is_requested_by(const struct cluster *c, uint8_t node, uint8_t g)
 {
@@ -198,14 +192,6 @@ void lock_on_peer_request(struct cluster *c, const char *name)
 
 /* --- The leader --- */
 
-bool locks_are_in_use(const struct cluster *c)
-{
-        for (uint8_t g = 0; g < c->settings->group_count; g++)
-                if (is_lock(c, g) && (group_assignment(c, g) || is_requested_by_any_node(c, g)))
-                        return true;
-        return false;
-}
-
 /* Returns the next requesting node after `last` in round-robin order, so that no node waits forever, or
  * NODE_NONE. */
 static uint8_t next_owner(const struct cluster *c, uint8_t g, uint8_t last)
@@ -256,7 +242,7 @@ static void update_lock_assignment(struct cluster *c, uint8_t g)
 
 void locks_update_as_leader(struct cluster *c)
 {
-        for (uint8_t g = 0; g < c->settings->group_count && are_locks_supported(c); g++)
+        for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (is_lock(c, g))
                         update_lock_assignment(c, g);
 }
@@ -309,14 +295,6 @@ bool cluster_is_lock_refused(const struct cluster *c, const char *name, char *te
 {
         int same = cluster_group_index(c, text_hash(name));
 
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!are_locks_supported(c) && !is_self(c, i) && is_voter(c, i) && peer_is_online(c, i) &&
-                    c->peer[i].status.feature_level < FEATURE_LOCKS) {
-                        text_format(text, size,
-                                    "%s runs an older release that does not support locks; upgrade all nodes",
-                                    cluster_node_name(c, i));
-                        return true;
-                }
         if (same >= 0 && strcmp(c->settings->group[same].name, name) != 0)
                 text_format(
                         text, size,

@@ -34,8 +34,6 @@ struct suspension maintenance_suspension_cause(const struct cluster_settings *s,
                 return found;
         if (is_in_maintenance(&s->group[g], document_find_group_hinted(d, s->group[g].id, g)))
                 return (struct suspension){SUSPENSION_GROUP, g};
-        if (d->feature_level < FEATURE_MAINTENANCE)
-                return found;
         for (uint64_t left = s->group[g].with | 1ULL << g; left; left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
                 const struct assignment *a = document_find_group_hinted(d, s->group[other].id, other);
@@ -136,15 +134,6 @@ void maintenance_track_never_managed(struct cluster *c, uint8_t g)
 
 /* --- Commands --- */
 
-bool maintenance_is_unsupported(const struct cluster *c)
-{
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && peer_is_online(c, i) &&
-                    c->peer[i].status.feature_level < FEATURE_MAINTENANCE)
-                        return true;
-        return false;
-}
-
 static struct maintenance maintenance_from_command(const struct cluster_command *command)
 {
         return (struct maintenance){
@@ -157,8 +146,6 @@ static enum command_error apply_node_command(struct cluster *c, const struct clu
 
         if (command->node >= c->settings->node_count || command->resource != 0)
                 return COMMAND_ERR_UNKNOWN_TARGET;
-        if (on && !leader_require_feature_level(c, FEATURE_MAINTENANCE))
-                return COMMAND_ERR_OLD_RELEASE;
         document_edit(c)->member[command->node].maintenance =
                 on ? maintenance_from_command(command) : (struct maintenance){0};
         c->node_maintenance_since[command->node] = c->now;
@@ -178,8 +165,6 @@ static enum command_error apply_group_command(struct cluster *c, const struct cl
                 return COMMAND_ERR_UNKNOWN_TARGET;
         if (a && command->resource != 0 && a->maintenance.on && a->maintenance.resource != command->resource)
                 return COMMAND_ERR_NOT_POSSIBLE;
-        if ((on || !a) && !leader_require_feature_level(c, FEATURE_MAINTENANCE))
-                return COMMAND_ERR_OLD_RELEASE;
         if (!leader_find_or_add_group(c, (uint8_t)g))
                 return COMMAND_ERR_UNKNOWN_TARGET;
         a = document_find_group(document_edit(c), command->group);

@@ -328,8 +328,7 @@ static bool can_migrate(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        return group->migrates && group->exclusive_data && !(group->after & group->with) &&
-               c->state.document.feature_level >= FEATURE_MIGRATION;
+        return group->migrates && group->exclusive_data && !(group->after & group->with);
 }
 
 void migration_begin_if_possible(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous)

@@ -18,6 +18,7 @@
 #include "cluster/groups/policies.h"
 #include "cluster/groups/remedy.h"
 
+#include "cluster/consensus/old_peers.h"
 #include "cluster/freeze/freeze.h"
 #include "cluster/placement/planned.h"
 #include "cluster/placement/retry.h"
@@ -132,7 +133,8 @@ struct group_report ownership_build_report(const struct cluster *c, uint8_t g)
                                                                : t->start_failed,
                 .refused = t->refused,
                 .freeze = freeze_reported_phase(c, g),
-                .verification = t->verification,
+                /* No planned move may stop a group for a node that might leave again. */
+                .verification = old_peers_must_wait(c) ? VERIFICATION_PENDING : t->verification,
                 .pinned = t->pinned,
                 .awaits_programs = t->awaits_programs,
                 .still_serves = t->still_serves || (t->serves_until_moved && t->state == OWNERSHIP_STARTED),
@@ -245,7 +247,8 @@ static bool find_epoch_to_start(const struct cluster *c, uint8_t g, struct epoch
         struct local_assignment newest = get_local_assignment(c, &c->state.document, g);
         struct local_assignment committed = get_local_assignment(c, &c->committed, g);
 
-        if (!newest.is_owner || !committed.is_owner || !epoch_equal(newest.epoch, committed.epoch))
+        if (!newest.is_owner || !committed.is_owner || !epoch_equal(newest.epoch, committed.epoch) ||
+            old_peers_must_wait(c))
                 return false;
         *ret_epoch = newest.epoch;
         return epoch_compare(newest.epoch, c->ownership[g].sealed) > 0;

@@ -1,8 +1,7 @@
 /* Limits what haven does about a failure, because each restart and each move is an outage (rule 52).
  *
  * An owner *holds* a failed group if it keeps the group's storage running, and retries only the failed resource.
- * The owner then reports OWNERSHIP_FAILED with `start_failed`. A leader of an earlier release sees an ordinary
- * failure, and moves the group. */
+ * The owner then reports OWNERSHIP_FAILED with `start_failed`. */
 #pragma once
 
 #include "cluster/cluster_internal.h"

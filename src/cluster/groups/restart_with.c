@@ -74,7 +74,7 @@ static bool is_provider_disconnected(const struct cluster *c, uint8_t provider)
 
         return a && a->from != NODE_NONE && peer_holds_epoch(c, a->from, provider, a->from_epoch) &&
                eligibility_lacks_prerequisite(eligibility_of_node(c, provider, a->from)) &&
-               freeze_allows_handback(c, provider) && freeze_is_supported(c);
+               freeze_allows_handback(c, provider);
 }
 
 bool restart_with_is_provider_ready(const struct cluster *c, uint8_t provider)

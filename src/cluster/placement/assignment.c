@@ -195,7 +195,7 @@ static bool resolve_split_brain(struct cluster *c, uint8_t g, const struct assig
                          * 42). */
                         continue;
                 if (cluster_group_report(c, d.node, g).state == OWNERSHIP_STOPPING &&
-                    c->settings->group[g].freeze_timeout.us && freeze_is_supported(c))
+                    c->settings->group[g].freeze_timeout.us)
                         /* The former owner has given up the frozen group. Returning the group to it would
                          * only cancel the start on the newer owner. */
                         continue;
@@ -440,10 +440,6 @@ const struct assignment *leader_find_or_add_group(struct cluster *c, uint8_t g)
 
         if (a)
                 return a;
-        if (c->settings->group[g].policy.initial_state == INITIAL_MAINTENANCE &&
-            !leader_require_feature_level(c, FEATURE_MAINTENANCE))
-                /* A node with an older release would ignore the maintenance and start the group. */
-                return NULL;
         if (detach_blocking_node(c, g) != NODE_NONE)
                 return NULL;
         if (ensure_free_group_entry(c))

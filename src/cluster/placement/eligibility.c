@@ -48,14 +48,9 @@ bool eligibility_any_group_failed(const struct cluster *c, uint64_t colocated, u
         return false;
 }
 
-static bool may_run_partially(const struct cluster *c, uint8_t g, uint8_t node)
-{
-        return cluster_group_report(c, node, g).partial && recovery_is_supported(c);
-}
-
 bool cluster_may_run_group_partially(const struct cluster *c, uint8_t g)
 {
-        return c->ownership[g].partial && may_run_partially(c, g, c->settings->self);
+        return c->ownership[g].partial && cluster_group_report(c, c->settings->self, g).partial;
 }
 
 /* Returns the eligibility of one of the group's nodes, apart from the node's own failure record. */
@@ -74,7 +69,7 @@ static enum eligibility present_eligibility(const struct cluster *c, uint8_t g, 
         if (c->tracking[g].refused_node == node && instant_before(c->now, c->tracking[g].refused_until))
                 return ELIGIBILITY_ADDRESS_CONFLICT;
         bool not_ready = self ? c->ownership[g].not_ready : is->not_ready;
-        if (not_ready && !may_run_partially(c, g, node))
+        if (not_ready && !cluster_group_report(c, node, g).partial)
                 return ELIGIBILITY_NOT_READY;
         enum eligibility copy = group->replicated ? replication_eligibility(c, g, a, node) : ELIGIBILITY_OK;
         if (not_ready)
@@ -160,8 +155,7 @@ static bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t
 
         return f->count > 1 &&
                instant_before(c->now, instant_add(f->changed, span_multiply(FAILBACK_DELAY_INITIAL,
-                                                                            1 << (f->count - 2)))) &&
-               freeze_is_supported(c);
+                                                                            1 << (f->count - 2))));
 }
 
 /* Returns whether the node has recently lost its network, its lease or its primary too often while it held the

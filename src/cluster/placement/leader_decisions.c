@@ -241,8 +241,7 @@ instant failover_delay_end(const struct cluster *c, uint8_t g, uint8_t owner)
 /* Returns whether the leader must still wait for the unreachable `owner` of the group. */
 static bool failover_is_delayed(const struct cluster *c, uint8_t g, uint8_t owner)
 {
-        if (instant_before(c->now, c->reconnect_until) && c->settings->group[g].freeze_timeout.us &&
-            freeze_is_supported(c))
+        if (instant_before(c->now, c->reconnect_until) && c->settings->group[g].freeze_timeout.us)
                 return true;
         return instant_before(c->now, failover_delay_end(c, g, owner));
 }
@@ -298,7 +297,7 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                  * still be running it. If that source is the target now, cancel the switchover instead of
                  * restarting the group. */
                 bool waited = c->tracking[p->main_group].ready_since.us != INSTANT_LONG_AGO.us;
-                if (!waited || !freeze_is_supported(c) || !leader_cancel_switchover(c, g, to))
+                if (!waited || !leader_cancel_switchover(c, g, to))
                         leader_assign_group(c, g, to, p->reason);
         } else if (!peer_is_online(c, a->owner) && !released) {
                 if (p->reason != PLACEMENT_MANUAL_MOVE && failover_is_delayed(c, g, a->owner))

@@ -38,7 +38,6 @@ enum eligibility {
         /* the node has not examined its copy of the data yet; treated as ELIGIBILITY_NOT_READY */
         ELIGIBILITY_PROBING_DATA,
         ELIGIBILITY_PRIMARY_EXITED, /* the primary has just exited there; treated as ELIGIBILITY_DEGRADED */
-        ELIGIBILITY_OLD_RELEASE,    /* a node runs a release that does not support replicated data */
         ELIGIBILITY_NEVER_PROMOTED, /* its replica is asynchronous, delayed or never promoted */
 };
 const char *eligibility_text(enum eligibility p);

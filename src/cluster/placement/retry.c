@@ -15,24 +15,11 @@
 /* A failure of the old definition can be reported this long after a change, which reaches the nodes one by one. */
 #define REPORT_DELAY_MAX span_s(1)
 
-bool recovery_is_supported(const struct cluster *c)
-{
-        if (cluster_supported_feature_level(c) < FEATURE_RECOVERY)
-                return false;
-        /* A node that has never been heard does not count, or a node that boots alone could not retry. */
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && is_voter(c, i) && c->peer[i].heard.us != 0 &&
-                    c->peer[i].status.feature_level < FEATURE_RECOVERY)
-                        return false;
-        return true;
-}
-
 bool retry_is_enabled(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
-        return !group->policy.gives_up && group->policy.on_failure != ON_FAILURE_STOP &&
-               recovery_is_supported(c);
+        return !group->policy.gives_up && group->policy.on_failure != ON_FAILURE_STOP;
 }
 
 static bool has_record(const struct assignment *a, uint8_t node)

@@ -7,9 +7,7 @@
 
 #include "cluster/cluster_internal.h"
 
-/* Returns whether all nodes that have been heard implement the recovery rules. */
-bool recovery_is_supported(const struct cluster *c);
-/* Returns whether the group's settings and the releases of all nodes allow retries. */
+/* Returns whether the group's settings  allow retries. */
 bool retry_is_enabled(const struct cluster *c, uint8_t g);
 /* Returns whether the node has a failure record for the group, and is not running the group in a retry. `a`
  * may be NULL. */

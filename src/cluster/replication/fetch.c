@@ -37,23 +37,12 @@ static bool has_promotable_member(const struct cluster *c, uint8_t g, const stru
         return false;
 }
 
-/* Offline nodes do not count, because the failed primary may never have reported its release to this node. */
-static bool is_earlier_release_online(const struct cluster *c)
-{
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && peer_is_online(c, i) &&
-                    c->peer[i].status.feature_level < FEATURE_RECOVERY)
-                        return true;
-        return false;
-}
-
 /* Returns whether the node could run the group if it had all acknowledged writes, and no other node can. */
 static bool should_fetch(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         return is_waiting_for_owner(a) && !(a->sync_set & node_bit(node)) &&
                !maintenance_is_suspended(c, g) &&
-               eligibility_of_node(c, g, node) == ELIGIBILITY_OUT_OF_SYNC &&
-               !has_promotable_member(c, g, a) && !is_earlier_release_online(c);
+               eligibility_of_node(c, g, node) == ELIGIBILITY_OUT_OF_SYNC && !has_promotable_member(c, g, a);
 }
 
 static bool reports_settled(const struct cluster *c, uint8_t g, uint8_t node)

@@ -30,9 +30,8 @@ static uint64_t handover_nodes(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
         bool limited = group->sync_replicas_max && group->node_count > group->sync_replicas_max + 1;
-        uint64_t nodes = (limited ? ~group->asynchronous : 0) | group->promoted_by_move;
 
-        return nodes && cluster_voters_support(c, FEATURE_RECOVERY) ? nodes : 0;
+        return (limited ? ~group->asynchronous : 0) | group->promoted_by_move;
 }
 
 uint64_t handover_asynchronous_target(const struct cluster *c, uint8_t g)
@@ -279,8 +278,7 @@ static void cancel_failed_move(struct cluster *c, uint8_t g)
                     cluster_node_name(c, a->owner), cluster_node_name(c, target));
 }
 
-/* Limits the time for which handovers delay the owner's shutdown. Several candidates can fail in turn, and an
- * owner of an earlier release reports candidates without handing over. */
+/* Limits the time for which handovers delay the owner's shutdown. Several candidates can fail in turn. */
 static bool is_shutdown_overdue(struct cluster *c, const struct placement_query *q, uint8_t g, uint8_t owner)
 {
         instant *since = &c->tracking[g].owner_leaving_since;

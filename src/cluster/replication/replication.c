@@ -421,7 +421,7 @@ static struct replication_instructions build_replication_instructions(const stru
         const struct assignment *a = committed_assignment(c, g);
         struct replication_instructions s = {.upstream = NODE_NONE, .source = NODE_NONE, .stale = true};
 
-        if (a && replication_is_supported(c)) {
+        if (a) {
                 bool ours = is_self(c, a->owner), in = a->sync_set & node_bit(c->settings->self);
                 s.sync_set = a->sync_set;
                 s.epoch = a->epoch;

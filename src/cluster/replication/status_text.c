@@ -179,13 +179,6 @@ bool replication_explain_if_blocked(const struct cluster *c, uint8_t g, const st
 
         if (!is_replicated(c, g))
                 return false;
-        if (!replication_is_supported(c)) {
-                ret_reason->code = CODE_UPGRADE_REQUIRED;
-                append_formatted(text, size,
-                                 "waiting until all nodes are upgraded to a release that supports replicated "
-                                 "data, and have been online together; start or upgrade the other nodes");
-                return true;
-        }
         if (a->sync_set == 0 && a->serial) {
                 ret_reason->code = CODE_DATA_IN_DOUBT;
                 explain_latest_data_unknown(c, g, text, size);

@@ -16,11 +16,6 @@ static struct assignment *edit_assignment(struct cluster *c, uint8_t g)
         return document_find_group(document_edit(c), c->settings->group[g].id);
 }
 
-bool replication_is_supported(const struct cluster *c)
-{
-        return c->state.document.feature_level >= FEATURE_REPLICATION;
-}
-
 /* --- Eligibility --- */
 
 bool replication_is_running_primary(const struct cluster *c, uint8_t g, const struct assignment *a,
@@ -69,8 +64,6 @@ static bool is_promotion_forbidden(const struct cluster *c, uint8_t g, const str
 enum eligibility replication_eligibility(const struct cluster *c, uint8_t g, const struct assignment *a,
                                          uint8_t node)
 {
-        if (!replication_is_supported(c))
-                return ELIGIBILITY_OLD_RELEASE;
         if (may_keep_group(c, g, a, node))
                 return ELIGIBILITY_OK;
         if (is_promotion_forbidden(c, g, a, node))
@@ -320,7 +313,7 @@ void replication_update_as_leader(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = group_assignment(c, g);
-                if (!is_replicated(c, g) || !a || !replication_is_supported(c))
+                if (!is_replicated(c, g) || !a)
                         continue;
                 bool needs_choice = (a->sync_set == 0 && a->serial == 0) || describes_former_data(c, g, a);
                 if (needs_choice && !maintenance_is_suspended(c, g))
@@ -347,8 +340,6 @@ enum command_error replication_accept_data_loss(struct cluster *c, uint8_t g, ui
 
         if (!group->replicated || node == NODE_NONE || !is_in_node_list(group, node))
                 return COMMAND_ERR_NOT_POSSIBLE;
-        if (!replication_is_supported(c))
-                return COMMAND_ERR_OLD_RELEASE;
         if (a->owner != NODE_NONE && peer_is_online(c, a->owner) &&
             !peer_has_released(c, a->owner, g, a->owner_boot, a->epoch))
                 return COMMAND_ERR_NO_LOSS_TO_ACCEPT;

@@ -27,7 +27,6 @@ static const char *const eligibility_texts[] = {
         [ELIGIBILITY_OUT_OF_SYNC] = "its copy of the data is not in sync",
         [ELIGIBILITY_PROBING_DATA] = "has not reported the state of its data yet",
         [ELIGIBILITY_PRIMARY_EXITED] = "the database server has just exited or become read-only on that node",
-        [ELIGIBILITY_OLD_RELEASE] = "waiting until all nodes run a release that supports replicated data",
         [ELIGIBILITY_NEVER_PROMOTED] = "its replica is configured as asynchronous, delayed or never-promote",
 };
 
@@ -83,7 +82,6 @@ enum reason_code eligibility_code(enum eligibility p)
                 [ELIGIBILITY_OUT_OF_SYNC] = CODE_REPLICA_OUT_OF_SYNC,
                 [ELIGIBILITY_PROBING_DATA] = CODE_WAITING_FOR_DATA_REPORT,
                 [ELIGIBILITY_PRIMARY_EXITED] = CODE_PRIMARY_EXITED,
-                [ELIGIBILITY_OLD_RELEASE] = CODE_UPGRADE_REQUIRED,
                 [ELIGIBILITY_NEVER_PROMOTED] = CODE_REPLICA_NEVER_PROMOTED,
         };
 

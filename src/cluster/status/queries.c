@@ -37,8 +37,7 @@ static const char *const command_error_texts[] = {
         [COMMAND_ERR_NO_LOSS_TO_ACCEPT] =
                 "--accept-loss is not needed, because the group runs on an up-to-date copy of its data; move the group without --accept-loss",
         [COMMAND_ERR_OLD_RELEASE] =
-                "a node runs an older release that does not support replicated data; upgrade "
-                "all nodes",
+                "the cluster leader runs the previous release, which accepts this command only while all nodes are online; start the other nodes, or upgrade the leader",
         [COMMAND_ERR_NO_DATA] = "the node has no data for the group, or has not examined its data yet; see "
                                 "'haven explain GROUP'",
         [COMMAND_ERR_LOCK_NOT_HELD] = "no program holds that lock",
@@ -699,8 +698,6 @@ static enum group_state compute_group_state(const struct cluster *c, uint8_t gro
         const struct assignment *a = group_assignment(c, group);
 
         *r = (struct state_reason){CODE_NONE};
-        if (!a && !replication_is_supported(c) && replication_explain_if_blocked(c, group, a, r))
-                return GROUP_BLOCKED; /* The leader may run an older release that does not know the group. */
         if (!a) {
                 state_reason_set(r, CODE_NOT_PLACED,
                                  "no cluster leader has assigned the group to a node yet");

@@ -126,11 +126,11 @@ struct delay_summary delay_stats_summarize(const struct delay_stats *stats)
  * interval is as long as is safe.
  *
  * If `dead` is at least TUNING_TIMEOUT_MIN_AT_10_HZ, a lost message can be retransmitted before the leases
- * expire, and 100 ms suffices. Without retransmission, the interval is a fifth of `dead`, as in a manual
+ * expire, and 100 ms suffices. Otherwise the interval is a fifth of `dead`, as in a manual
  * configuration. It is at most 100 ms, and at least the smaller of 20 ms and a quarter of `dead`. */
-span tuning_heartbeat_interval(span dead, bool repeats)
+span tuning_heartbeat_interval(span dead)
 {
-        if (repeats && dead.us >= TUNING_TIMEOUT_MIN_AT_10_HZ.us)
+        if (dead.us >= TUNING_TIMEOUT_MIN_AT_10_HZ.us)
                 return span_ms(100);
         span often = span_min(span_ms(20), span_us(dead.us / 4));
 
@@ -144,31 +144,31 @@ bool tuning_tolerates_delay(const struct timing *t, span late)
         return late.us <= span_sub(t->lease, span_add(t->heartbeat, lost)).us;
 }
 
-static bool timeout_tolerates_delay(span dead, span late, bool repeats)
+static bool timeout_tolerates_delay(span dead, span late)
 {
-        struct timing t = timing_derive(tuning_heartbeat_interval(dead, repeats), dead);
+        struct timing t = timing_derive(tuning_heartbeat_interval(dead), dead);
 
         return tuning_tolerates_delay(&t, late);
 }
 
-span tuning_shortest_timeout(span needs, span min_timeout, span max_timeout, bool repeats)
+span tuning_shortest_timeout(span needs, span min_timeout, span max_timeout)
 {
         for (size_t i = 0; i < TIMEOUT_STEP_COUNT; i++) {
                 span dead = span_ms(timeout_steps_ms[i]);
                 if (dead.us >= min_timeout.us && dead.us <= max_timeout.us &&
-                    timeout_tolerates_delay(dead, span_us(needs.us + needs.us / 4), repeats))
+                    timeout_tolerates_delay(dead, span_us(needs.us + needs.us / 4)))
                         return dead;
         }
         return max_timeout;
 }
 
-span tuning_next_timeout(span now, span needs, bool stable, span min_timeout, span max_timeout, bool repeats)
+span tuning_next_timeout(span now, span needs, bool stable, span min_timeout, span max_timeout)
 {
-        if (now.us < min_timeout.us || !timeout_tolerates_delay(now, needs, repeats))
-                return span_max(now, tuning_shortest_timeout(needs, min_timeout, max_timeout, repeats));
+        if (now.us < min_timeout.us || !timeout_tolerates_delay(now, needs))
+                return span_max(now, tuning_shortest_timeout(needs, min_timeout, max_timeout));
         if (!stable)
                 return now;
-        span enough = tuning_shortest_timeout(needs, min_timeout, max_timeout, repeats), shorter = enough;
+        span enough = tuning_shortest_timeout(needs, min_timeout, max_timeout), shorter = enough;
         if (enough.us >= now.us)
                 return now;
         for (size_t i = 0; i < TIMEOUT_STEP_COUNT && span_ms(timeout_steps_ms[i]).us < now.us; i++)

@@ -77,16 +77,15 @@ bool delay_stats_end_sample_if_due(struct delay_stats *stats, instant now, span 
 /* Returns the summary of all recorded delays. */
 struct delay_summary delay_stats_summarize(const struct delay_stats *stats);
 
-/* Returns the heartbeat interval for a failure timeout. Here and below, `repeats` means that all nodes
- * retransmit unanswered messages (timing.h). */
-span tuning_heartbeat_interval(span dead, bool repeats);
+/* Returns the heartbeat interval for a failure timeout. */
+span tuning_heartbeat_interval(span dead);
 /* Returns whether leases survive a delay of `late` in addition to one lost heartbeat. */
 bool tuning_tolerates_delay(const struct timing *t, span late);
 /* Returns the shortest failure timeout between `min_timeout` and `max_timeout` with which leases survive a
  * message delay of `needs` plus 25%. Returns `max_timeout` if there is none. */
-span tuning_shortest_timeout(span needs, span min_timeout, span max_timeout, bool repeats);
+span tuning_shortest_timeout(span needs, span min_timeout, span max_timeout);
 /* Returns the next failure timeout, given the current one (`now`) and the worst expected delay (`needs`). The
  * timeout rises at once as far as necessary. It falls by one step at a time, only if the caller allows that
  * with `stable`, and only if the lower value tolerates `needs` plus 25%. A new value is always between
  * `min_timeout` and `max_timeout`. */
-span tuning_next_timeout(span now, span needs, bool stable, span min_timeout, span max_timeout, bool repeats);
+span tuning_next_timeout(span now, span needs, bool stable, span min_timeout, span max_timeout);

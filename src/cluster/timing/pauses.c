@@ -28,7 +28,7 @@ static size_t timeout_index(span gap)
 
         for (; i < LONG_TIMEOUT_STEP_COUNT; i++) {
                 span dead = span_ms(timeouts_ms[i]);
-                struct timing t = timing_derive(tuning_heartbeat_interval(dead, true), dead);
+                struct timing t = timing_derive(tuning_heartbeat_interval(dead), dead);
                 if (tuning_tolerates_delay(&t, span_us(gap.us + gap.us / 4)))
                         break;
         }

@@ -119,17 +119,14 @@ static struct timeout_floor slowest_restarting_group(const struct cluster *c)
         return slowest;
 }
 
-/* Returns whether this node runs the group, and would stop it on losing the lease. Whether the peers' haven
- * versions support freezing is ignored. A version is briefly unknown after each reboot, and with an old
- * version the failure timeout is not raised anyway (all_voters_report_restart_times()). */
+/* Returns whether this node runs the group, and would stop it on losing the lease. */
 static bool would_stop_on_lease_loss(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
         if (group->everywhere || group->lock || c->ownership[g].state < OWNERSHIP_STARTING)
                 return false;
-        enum freeze_obstacle obstacle = cluster_predict_freeze(c, g, c->settings->self).obstacle;
-        return obstacle != FREEZE_OBSTACLE_NONE && obstacle != FREEZE_OBSTACLE_OLD_VERSION;
+        return cluster_predict_freeze(c, g, c->settings->self).obstacle != FREEZE_OBSTACLE_NONE;
 }
 
 void restart_cost_update(struct cluster *c)
@@ -155,22 +152,11 @@ void restart_cost_update(struct cluster *c)
 
 /* --- The limit --- */
 
-/* Returns whether all voters report their restart times. A node with an older release does not, and would
- * lower the failure timeout again whenever it became the leader. */
-static bool all_voters_report_restart_times(const struct cluster *c)
-{
-        for (uint8_t i = 0; i < c->settings->node_count; i++)
-                if (!is_self(c, i) && is_voter(c, i) && !c->peer[i].restart.present)
-                        return false;
-        return true;
-}
-
 struct timeout_floor cluster_timeout_floor(const struct cluster *c)
 {
         struct timeout_floor limit = slowest_restarting_group(c);
 
-        if (limit.cost.us < RESTART_SLOW_THRESHOLD.us || c->settings->tuning_min_is_set ||
-            !all_voters_report_restart_times(c))
+        if (limit.cost.us < RESTART_SLOW_THRESHOLD.us || c->settings->tuning_min_is_set)
                 return (struct timeout_floor){0};
         limit.dead = pauses_round_down_timeout(
                 span_min(span_us(limit.cost.us / 2), TIMEOUT_FLOOR_MAX_WITHOUT_GAPS));

@@ -43,12 +43,11 @@ enum freeze_obstacle {
         FREEZE_OBSTACLE_CONFIG,  /* the group's own settings or resource types (config/resource/freeze.h) */
         FREEZE_OBSTACLE_ARBITER, /* the group has a database, and the arbiter is weak */
         FREEZE_OBSTACLE_NODE,    /* the node cannot freeze one of the group's resources */
-        FREEZE_OBSTACLE_DEPENDENCY,  /* the group depends on one that cannot be frozen on the same node */
-        FREEZE_OBSTACLE_OLD_VERSION, /* a voter runs a haven version that is unknown or too old for freezing */
+        FREEZE_OBSTACLE_DEPENDENCY, /* the group depends on one that cannot be frozen on the same node */
 };
 struct freeze_prediction {
         enum freeze_obstacle obstacle;
-        /* the group of FREEZE_OBSTACLE_DEPENDENCY, or the node of FREEZE_OBSTACLE_OLD_VERSION */
+        /* the group of FREEZE_OBSTACLE_DEPENDENCY */
         uint8_t other;
 };
 /* Predicts whether `node` would freeze the group on losing its lease. freeze/freeze.c makes the actual

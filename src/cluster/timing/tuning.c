@@ -19,26 +19,13 @@ static_assert(DELAY_LINKS_MAX == CLUSTER_LINKS_MAX, "each link is a source");
 #define SAMPLES_BEFORE_LOWERING_TIMEOUT 6
 /* how long peers may still use the previous, longer heartbeat interval */
 #define OLD_HEARTBEAT_INTERVAL_GRACE span_s(2)
-/* a peer that sends no delay report for this long does not support tuning */
-#define REPORT_TIMEOUT span_s(5)
 
-static bool is_tuning_enabled(const struct cluster *c)
+bool tuning_is_active(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
 
         return c->settings->tuning_round.us &&
                (!c->settings->tuning_by_default || d->auto_tuning || d->version.n == 0);
-}
-
-/* Returns whether the timing is tuned automatically. If the configuration file says nothing about the timing,
- * the tuning stays off while any voter sends no delay reports. Such a voter runs an older release, which
- * reads the same file as asking for the default values, so the whole cluster keeps those defaults. */
-bool tuning_is_active(const struct cluster *c)
-{
-        for (uint8_t i = 0; c->settings->tuning_by_default && i < c->settings->node_count; i++)
-                if (is_voter(c, i) && c->peer[i].time_without_report.us >= REPORT_TIMEOUT.us)
-                        return false;
-        return is_tuning_enabled(c);
 }
 
 static void record_delay(struct cluster *c, uint8_t source, uint8_t node, span by)
@@ -70,7 +57,7 @@ void tuning_measure_wakeup_delay(struct cluster *c)
 {
         struct tuning_state *g = &c->tuning;
 
-        if (!(is_tuning_enabled(c) || timing_uses_retransmission(&c->timing)) ||
+        if (!(tuning_is_active(c) || timing_uses_retransmission(&c->timing)) ||
             span_between(c->last_step, c->now).us < TIMER_RESOLUTION.us)
                 return;
         span by = span_between(instant_max(cluster_next_step_deadline(c), c->last_step), c->now);
@@ -78,7 +65,7 @@ void tuning_measure_wakeup_delay(struct cluster *c)
                 return;
         g->stalled_at = c->now;
         g->stall = by;
-        if (is_tuning_enabled(c))
+        if (tuning_is_active(c))
                 record_delay(c, DELAY_SOURCE_SELF, c->settings->self, by);
 }
 
@@ -101,7 +88,7 @@ static void record_heartbeat_gap(struct cluster *c, uint8_t node, uint8_t link)
 
 void tuning_on_duplicate(struct cluster *c, uint8_t node, uint8_t link)
 {
-        if (!is_tuning_enabled(c) || link >= CLUSTER_LINKS_MAX)
+        if (!tuning_is_active(c) || link >= CLUSTER_LINKS_MAX)
                 return;
         record_heartbeat_gap(c, node, link);
         record_delay(c, link, node, span_between(c->peer[node].last_received, c->now));
@@ -112,7 +99,7 @@ void tuning_on_message(struct cluster *c, const struct message *m, uint8_t link)
         struct peer *p = &c->peer[m->from];
         const struct delay_report *w = &m->delays;
 
-        if (!is_tuning_enabled(c) || link >= CLUSTER_LINKS_MAX)
+        if (!tuning_is_active(c) || link >= CLUSTER_LINKS_MAX)
                 return;
         if (w->present) {
                 p->stall = w->stall;
@@ -120,12 +107,6 @@ void tuning_on_message(struct cluster *c, const struct message *m, uint8_t link)
                 p->delays = w->summary;
                 p->delays.when = instant_sub(c->now, w->worst_age);
                 p->reports_delays = true;
-                p->retransmits = w->retransmits;
-                p->time_without_report = SPAN_ZERO;
-        } else { /* Add up the time without delay reports. A gap between two messages adds at most one heartbeat interval. */
-                p->time_without_report =
-                        span_add(p->time_without_report,
-                                 span_min(span_between(p->last_received, c->now), c->timing.heartbeat));
         }
         record_heartbeat_gap(c, m->from, link);
         /* An acknowledgment that was sent immediately measures the round-trip time. */
@@ -138,7 +119,7 @@ void tuning_on_message(struct cluster *c, const struct message *m, uint8_t link)
 
 void tuning_on_arbiter_reply(struct cluster *c, instant asked)
 {
-        if (is_tuning_enabled(c) && c->settings->arbiter_dead.us == 0)
+        if (tuning_is_active(c) && c->settings->arbiter_dead.us == 0)
                 record_delay(c, DELAY_SOURCE_ARBITER, c->settings->self, span_between(asked, c->now));
 }
 
@@ -156,7 +137,7 @@ void tuning_fill_report(struct cluster *c, instant now, uint8_t to, struct delay
         const struct tuning_state *g = &c->tuning;
         bool stalled = instant_before(p->delay_report_sent, g->stalled_at);
 
-        if (!is_tuning_enabled(c) || (!stalled && instant_before(now, p->delay_report_due)))
+        if (!tuning_is_active(c) || (!stalled && instant_before(now, p->delay_report_due)))
                 return;
         *w = (struct delay_report){.present = true,
                                    .retransmits = true,
@@ -199,7 +180,7 @@ void tuning_update(struct cluster *c)
 {
         struct tuning_state *g = &c->tuning;
 
-        if (!is_tuning_enabled(c))
+        if (!tuning_is_active(c))
                 return;
         track_timing_changes(c);
         g->summary_stale |= g->stats.round_start.us == INSTANT_LONG_AGO.us;
@@ -215,24 +196,6 @@ void tuning_update(struct cluster *c)
         /* If the current timing does not tolerate the expected delay, notify the peers at once, so that the
          * leader can raise `dead` in time. */
         c->changed |= !tuning_tolerates_delay(&c->timing, g->own_summary.expected_max);
-}
-
-/* Returns whether all voters retransmit unanswered messages, which allows a longer heartbeat interval. Older
- * releases do not. While a voter has not reported either way, the current choice is kept. */
-static bool all_voters_retransmit(const struct cluster *c)
-{
-        const struct document_timing *t = &c->state.document.timing;
-        bool known = true;
-
-        for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                const struct peer *p = &c->peer[i];
-                if (is_self(c, i) || !is_voter(c, i))
-                        continue;
-                if (p->reports_delays && !p->retransmits)
-                        return false;
-                known &= p->reports_delays;
-        }
-        return known || t->heartbeat.us == tuning_heartbeat_interval(t->dead, true).us;
 }
 
 /* Returns the worst of the delays that this node and the online peers have reported. */
@@ -266,10 +229,9 @@ struct cluster_tuning_status cluster_get_tuning_status(const struct cluster *c)
 {
         struct cluster_tuning_status all = worst_reported_delay(c);
 
-        all.required_dead = tuning_shortest_timeout(all.worst.expected_max, all.min_dead, TUNING_TIMEOUT_MAX,
-                                                    all_voters_retransmit(c));
-        all.dead_without_worst = tuning_shortest_timeout(all.worst.without_worst, all.min_dead,
-                                                         TUNING_TIMEOUT_MAX, all_voters_retransmit(c));
+        all.required_dead = tuning_shortest_timeout(all.worst.expected_max, all.min_dead, TUNING_TIMEOUT_MAX);
+        all.dead_without_worst =
+                tuning_shortest_timeout(all.worst.without_worst, all.min_dead, TUNING_TIMEOUT_MAX);
         span limit = cluster_timeout_floor(c).dead;
         all.required_dead = span_max(all.required_dead, limit);
         all.dead_without_worst = span_max(all.dead_without_worst, limit);
@@ -339,9 +301,9 @@ void tuning_update_as_leader(struct cluster *c)
         struct timeout_floor limit = cluster_timeout_floor(c);
         if (g->dead.us > span_max(TUNING_TIMEOUT_MAX, limit.dead).us && awaits_restart_times(c))
                 return;
-        span before = g->dead, dead = tuning_next_timeout(
-                                       before, p.worst.expected_max, stable, span_max(p.min_dead, limit.dead),
-                                       span_max(TUNING_TIMEOUT_MAX, limit.dead), all_voters_retransmit(c));
+        span before = g->dead, dead = tuning_next_timeout(before, p.worst.expected_max, stable,
+                                                          span_max(p.min_dead, limit.dead),
+                                                          span_max(TUNING_TIMEOUT_MAX, limit.dead));
         if (dead.us == before.us)
                 return;
         g->dead = dead;
@@ -361,8 +323,6 @@ void tuning_update_as_leader(struct cluster *c)
 
 struct timing tuning_desired_timing(const struct cluster *c)
 {
-        return tuning_is_active(c)
-                       ? timing_derive(tuning_heartbeat_interval(c->tuning.dead, all_voters_retransmit(c)),
-                                       c->tuning.dead)
-                       : c->settings->timing;
+        return tuning_is_active(c) ? timing_derive(tuning_heartbeat_interval(c->tuning.dead), c->tuning.dead)
+                                   : c->settings->timing;
 }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/system/privilege.h"
 #include "base/text.h"
+#include "cluster/consensus/old_peers.h"
 #include "cluster/groups/owner_history.h"
 #include "config/node_overrides.h"
 #include "config/output/secret.h"
@@ -511,7 +512,7 @@ static int run_daemon(struct core *core)
         if (!core->options.foreground)
                 supervisor_detach_stdio();
         uv_run(core->loop, UV_RUN_DEFAULT);
-        return HAVEND_EXIT_OK;
+        return old_peers_has_refused(core->cluster) ? HAVEND_EXIT_CONFIG : HAVEND_EXIT_OK;
 }
 
 static void stop_handle(uv_handle_t *handle, void *unused)

@@ -203,12 +203,12 @@ static void request_exit(struct supervisor *s, int exit_status)
 
 /* Handles a clean exit of haven-core. Any resource that the shared memory still lists has been overlooked,
  * and is released by force. */
-static void handle_clean_exit(struct supervisor *s)
+static void handle_clean_exit(struct supervisor *s, int exit_status)
 {
         if (supervisor_has_active_resources(s))
                 supervisor_force_release(
                         s, "the haven-core process exited without stopping all resources of its groups");
-        request_exit(s, HAVEND_EXIT_OK);
+        request_exit(s, exit_status);
 }
 
 /* Handles the exit of haven-core after `haven detach`. If havend must stop or cannot detach, another
@@ -289,7 +289,11 @@ void supervisor_on_core_exit(struct supervisor *s, int status, instant now)
                 handle_detach_exit(s, now);
         } else if (status == 0 && (s->stopping || s->core_sent_stopped)) {
                 log_info("the haven-core process (pid %d) exited normally", (int)pid);
-                handle_clean_exit(s);
+                handle_clean_exit(s, HAVEND_EXIT_OK);
+        } else if (s->core_sent_stopped && WIFEXITED(status) && WEXITSTATUS(status) == HAVEND_EXIT_CONFIG) {
+                log_error(
+                        "havend stops, because this node cannot join the cluster; see the preceding messages for the cause");
+                handle_clean_exit(s, HAVEND_EXIT_CONFIG);
         } else if (s->killing) {
                 /* The supervisor has killed haven-core while stopping the groups by force. haven-core is
                  * restarted as soon as all killed processes are gone. */

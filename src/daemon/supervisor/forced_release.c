@@ -47,7 +47,7 @@ static unsigned remove_addresses(struct shared_state *shared, bool all, unsigned
         struct vip_remover removal = {0};
         unsigned left = 0;
 
-        for (size_t i = shared_address_capacity(shared); i > 0; i--) {
+        for (size_t i = SHARED_ADDRESS_CAPACITY; i > 0; i--) {
                 struct shared_address *a = shared_address_at(shared, i - 1);
                 if (all)
                         shared_address_begin_release(a);
@@ -71,7 +71,7 @@ static unsigned count_remaining_addresses(struct shared_state *shared)
 {
         unsigned n = 0;
 
-        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++)
                 n += shared_entry_get_state(&shared_address_at(shared, i)->state) != SHARED_ENTRY_FREE;
         return n;
 }

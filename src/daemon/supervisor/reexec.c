@@ -189,8 +189,6 @@ static int restore_state(struct supervisor *s, char *words)
                 error = supervisor_setup_signals(s);
         if (error)
                 return error;
-        s->shared->has_extra_addresses = 1;
-        s->shared->can_detach = true;
         set_fds_inheritable(s, false);
         return 0;
 }

@@ -50,7 +50,7 @@ static bool holds_exclusive_resource(struct shared_state *shared)
                 if (shared->exclusive_data[i] &&
                     shared_entry_get_state(&shared->group[i].state) != SHARED_ENTRY_FREE)
                         return true;
-        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++)
                 if (shared_entry_get_state(&shared_address_at(shared, i)->state) != SHARED_ENTRY_FREE)
                         return true;
         return false;
@@ -192,16 +192,8 @@ static void arm_watchdog(struct supervisor *s, instant now)
 
 void watchdog_resume(struct supervisor *s, instant now)
 {
-        struct watchdog_info info;
-
         if (s->watchdog == -1)
                 return;
-        enum watchdog_close_behavior closing = query_close_behavior(s->watchdog, &info);
-        s->shared->watchdog_disarms = closing != WATCHDOG_NOWAYOUT;
-        /* If closing the device disarms the watchdog, mark it as unreliable. The previous supervisor may be
-         * from an older release of haven that did not detect this. */
-        if (closing == WATCHDOG_DISARMS_ON_CLOSE)
-                atomic_store(&s->shared->watchdog_state, WATCHDOG_STATE_UNRELIABLE);
         /* The time of the previous supervisor's last keepalive is unknown, so assume that it was one interval
          * ago. */
         s->last_keepalive = instant_sub(now, keepalive_interval(s));

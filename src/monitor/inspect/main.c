@@ -190,6 +190,8 @@ static void finish_description(struct inspection *in)
         json_t *groups = json_object_get(in->description, "groups"), *group;
         const char *name;
 
+        /* This is the release of the running havend, which can be older than the installed programs. */
+        json_object_set_new(in->description, "release", json_string(getenv("HAVEN_RELEASE")));
         json_object_set_new(in->description, "findings",
                             json_integer((json_int_t)json_array_size(in->findings)));
         if (json_dumpb(in->description, NULL, 0, JSON_COMPACT) > TRANSFER_BYTES_MAX)

@@ -205,7 +205,7 @@ def test_first_start_of_a_database(lab, third):
     databases_haven.ENGINES["postgresql"].use(c.machine("beta"))
     gamma = c.nodes.pop("gamma")
     c.start(wait=False)
-    assert "start or upgrade the other nodes" in wait_code(c, "alpha", "upgrade-required")
+    assert "gamma" in wait_code(c, "alpha", "waiting-for-data-report")
     c.nodes["gamma"] = gamma
     gamma.init()
     gamma.start()

@@ -43,6 +43,7 @@ struct bench *bench_new(uint8_t nodes)
         };
         start.state.document.members = 1;
         cluster_init(b->c, &b->settings, &start, &b->todo);
+        b->c->has_joined = true; /* The peers send no descriptions. */
         return b;
 }
 
@@ -97,6 +98,7 @@ struct message *message_from(struct bench *b, uint8_t from)
         m.incarnation = b->peer[from];
         m.seq = ++b->seq[from];
         m.members = 1;
+        m.feature_level = FEATURE_BASE;
         m.working_links = 1;
         m.term = cluster_term(b->c);
         m.leader = NODE_NONE;

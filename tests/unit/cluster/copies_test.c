@@ -37,7 +37,6 @@ static void hear_all_of(struct play *p, uint8_t from)
 
         say(b, from);
         struct message *m = message_from(b, from);
-        m->feature_level = FEATURE_REPLICATION;
         m->newest = cluster_document(b->c)->version;
         m->committed = cluster_committed_version(b->c);
         m->ack = (struct heartbeat_ack){.present = true, .term = cluster_term(b->c), .seq = b->heard[from]};
@@ -203,7 +202,7 @@ static void beta_leads(struct bench *b, uint32_t n, uint8_t owner)
         m->term = 1;
         m->leader = BETA;
         m->document = (struct document){.version = {.term = 1, .author = BETA, .n = n},
-                                        .feature_level = FEATURE_REPLICATION,
+                                        .feature_level = FEATURE_BASE,
                                         .members = 1,
                                         .member_count = 3,
                                         .group_count = 1,

@@ -135,29 +135,34 @@ static void unknown_fields_are_preserved(void **state)
         assert_non_null(memmem(again, shorter, "\x40\0\1\5", 4));
 }
 
-#define SELDOM_BYTES 27 /* the last field of a document with such times: an earlier release passes over it */
-
-/* It reads a heartbeat that it can live with; and one that leads keeps the field beside times of its own. */
-static void an_earlier_release_reads_a_shorter_heartbeat(void **state)
+/* Returns the heartbeat interval of a document with this timing and the second timing field of 0.6.0. */
+static int64_t decode_with_second_timing(struct document_timing first)
 {
+        /* 100 ms, with a failure timeout of 170 ms */
+        static const char field[] = "\6\0\x18"
+                                    "\0\0\0\0\0\1\x86\xa0"
+                                    "\0\0\0\0\0\2\x98\x10"
+                                    "\0\0\0\0\0\2\x98\x10";
         static struct document d, back;
-        uint8_t bytes[DOCUMENT_BYTES_MAX], later[DOCUMENT_BYTES_MAX];
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
 
         sample_document(&d);
-        d.timing = (struct document_timing){span_ms(100), span_ms(170), span_ms(170)};
-        int n = document_encode(&d, bytes, sizeof(bytes));
-        assert_int_equal(document_decode(bytes, (size_t)n, &back), 0);
-        assert_int_equal(back.timing.heartbeat.us, 100000);
-        assert_int_equal(document_decode(bytes, (size_t)n - SELDOM_BYTES, &back), 0);
-        assert_int_equal(back.timing.heartbeat.us, 34000);
-        assert_int_equal(back.timing.dead.us, 170000);
+        d.timing = first;
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        memcpy(bytes + n, field, sizeof(field) - 1);
+        assert_int_equal(document_decode(bytes, n + sizeof(field) - 1, &back), 0);
+        assert_int_equal(back.timing.dead.us, first.dead.us);
+        return back.timing.heartbeat.us;
+}
 
-        d.timing = (struct document_timing){span_ms(20), span_ms(80), span_ms(80)};
-        int m = document_encode(&d, later, sizeof(later));
-        memcpy(later + m, bytes + n - SELDOM_BYTES, SELDOM_BYTES);
-        assert_int_equal(document_decode(later, (size_t)m + SELDOM_BYTES, &back), 0);
-        assert_int_equal(back.timing.heartbeat.us, 20000);
-        assert_int_equal(back.timing.dead.us, 80000);
+static void second_timing_counts_if_it_matches_the_first(void **state)
+{
+        assert_int_equal(
+                decode_with_second_timing((struct document_timing){span_ms(34), span_ms(170), span_ms(170)}),
+                100000);
+        assert_int_equal(
+                decode_with_second_timing((struct document_timing){span_ms(20), span_ms(80), span_ms(80)}),
+                20000);
 }
 
 /* One empty field at the end, which an earlier release hands on. */
@@ -453,7 +458,7 @@ int main(void)
                 cmocka_unit_test(arbiter_matches_its_sample),
                 cmocka_unit_test(wrong_length_is_refused),
                 cmocka_unit_test(unknown_fields_are_preserved),
-                cmocka_unit_test(an_earlier_release_reads_a_shorter_heartbeat),
+                cmocka_unit_test(second_timing_counts_if_it_matches_the_first),
                 cmocka_unit_test(default_timing_flag_is_encoded),
                 cmocka_unit_test(maintenance_matches_its_sample),
                 cmocka_unit_test(migration_matches_its_sample),

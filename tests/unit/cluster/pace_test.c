@@ -34,22 +34,19 @@ static struct delay_stats *begin(instant *now)
 
 static int64_t dead_ms(const struct delay_stats *p)
 {
-        return span_to_ms(tuning_shortest_timeout(delay_stats_summarize(p).expected_max, LEAST,
-                                                  TUNING_TIMEOUT_MAX, true));
+        return span_to_ms(
+                tuning_shortest_timeout(delay_stats_summarize(p).expected_max, LEAST, TUNING_TIMEOUT_MAX));
 }
 
 static void every_tuned_timing_is_valid(void **state)
 {
         for (int64_t late = 0; late <= 4000; late++) {
-                bool repeats = late % 2;
-                span dead = tuning_shortest_timeout(span_ms(late / 2), LEAST, TUNING_TIMEOUT_MAX, repeats);
-                struct timing t = timing_derive(tuning_heartbeat_interval(dead, repeats), dead);
+                span dead = tuning_shortest_timeout(span_ms(late / 2), LEAST, TUNING_TIMEOUT_MAX);
+                struct timing t = timing_derive(tuning_heartbeat_interval(dead), dead);
                 assert_true(timing_is_feasible(t.heartbeat, dead, dead));
                 assert_true(tuning_tolerates_delay(&t, span_ms(late / 2)) ||
                             dead.us == TUNING_TIMEOUT_MAX.us);
                 assert_true(dead.us >= LEAST.us);
-                assert_true(repeats || !timing_uses_retransmission(
-                                               &t)); /* else an earlier release cannot read the document */
         }
 }
 
@@ -110,35 +107,31 @@ static void timeout_falls_gradually_and_rises_at_once(void **state)
         span now = span_ms(500);
 
         for (size_t i = 0; i < sizeof(down) / sizeof(down[0]); i++) {
-                assert_int_equal(
-                        tuning_next_timeout(now, span_ms(2), false, LEAST, TUNING_TIMEOUT_MAX, true).us,
-                        now.us);
-                now = tuning_next_timeout(now, span_ms(2), true, LEAST, TUNING_TIMEOUT_MAX, true);
+                assert_int_equal(tuning_next_timeout(now, span_ms(2), false, LEAST, TUNING_TIMEOUT_MAX).us,
+                                 now.us);
+                now = tuning_next_timeout(now, span_ms(2), true, LEAST, TUNING_TIMEOUT_MAX);
                 assert_int_equal(span_to_ms(now), down[i]);
         }
-        assert_int_equal(
-                span_to_ms(tuning_next_timeout(now, span_ms(120), false, LEAST, TUNING_TIMEOUT_MAX, true)),
-                500);
-        assert_int_equal(
-                span_to_ms(tuning_next_timeout(now, span_s(9), false, LEAST, TUNING_TIMEOUT_MAX, true)),
-                1000);
+        assert_int_equal(span_to_ms(tuning_next_timeout(now, span_ms(120), false, LEAST, TUNING_TIMEOUT_MAX)),
+                         500);
+        assert_int_equal(span_to_ms(tuning_next_timeout(now, span_s(9), false, LEAST, TUNING_TIMEOUT_MAX)),
+                         1000);
 }
 
 static void timeout_stays_within_its_bounds(void **state)
 {
         assert_int_equal(span_to_ms(tuning_next_timeout(span_ms(100), span_ms(1), false, span_ms(500),
-                                                        TUNING_TIMEOUT_MAX, true)),
+                                                        TUNING_TIMEOUT_MAX)),
                          500);
         assert_int_equal(span_to_ms(tuning_next_timeout(span_ms(500), span_ms(1), true, span_ms(500),
-                                                        TUNING_TIMEOUT_MAX, true)),
+                                                        TUNING_TIMEOUT_MAX)),
                          500);
         /* a file named more: in one step to what may be chosen, and no longer because it is late */
         assert_int_equal(
-                span_to_ms(tuning_next_timeout(span_s(5), span_ms(1), true, LEAST, TUNING_TIMEOUT_MAX, true)),
+                span_to_ms(tuning_next_timeout(span_s(5), span_ms(1), true, LEAST, TUNING_TIMEOUT_MAX)),
                 1000);
         assert_int_equal(
-                span_to_ms(tuning_next_timeout(span_s(5), span_s(9), true, LEAST, TUNING_TIMEOUT_MAX, true)),
-                5000);
+                span_to_ms(tuning_next_timeout(span_s(5), span_s(9), true, LEAST, TUNING_TIMEOUT_MAX)), 5000);
 }
 
 int main(void)

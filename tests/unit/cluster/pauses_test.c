@@ -21,7 +21,7 @@ static int64_t repeated_ms(const struct pause_history *p, int most_s, int at_hou
 static void each_timeout_is_valid_and_tolerates_its_gaps(void **state)
 {
         for (span gap = span_ms(500); gap.us <= span_s(12).us; gap.us += 50000) {
-                span dead = pauses_timeout_for_gap(gap), heartbeat = tuning_heartbeat_interval(dead, true);
+                span dead = pauses_timeout_for_gap(gap), heartbeat = tuning_heartbeat_interval(dead);
                 assert_true(dead.us > 0 || gap.us > span_s(6).us);
                 if (dead.us == 0)
                         continue;

@@ -61,14 +61,15 @@ static void test_state_file(void **state)
         assert_file_as_recorded(recording_get(STATE, "beta/cluster"), "cluster");
 }
 
-static void check_shared_state(const char *sample, uint32_t version)
+static void test_shared_state(void **state)
 {
-        const struct shared_state *recorded = recording_get_struct(sample, "memory", SHARED_STATE_SIZE);
+        const struct shared_state *recorded =
+                recording_get_struct("4301bd2a/shared-state.txt", "memory", SHARED_STATE_SIZE);
         auto_close int fd = memfd_create("sample", MFD_CLOEXEC);
         struct shared_state *s;
         struct ip ip;
 
-        assert_int_equal(recorded->version, version);
+        assert_int_equal(recorded->version, 8);
         assert_int_equal(io_write_all(fd, recorded, SHARED_STATE_SIZE), 0);
         assert_int_equal(shared_state_map(fd, &s), 0);
         assert_true(s->boot > 1700000000 && s->core == 1 && s->term == 1 && s->is_leader &&
@@ -87,17 +88,8 @@ static void check_shared_state(const char *sample, uint32_t version)
         assert_ptr_equal(shared_address_find(s, &ip, 24, s->address[0].ifindex), &s->address[0]);
         assert_int_equal(shared_entry_get_state(&s->address[0].state), SHARED_ENTRY_HELD);
 
-        assert_int_equal(s->has_newest_state, version >= 5);
-        assert_int_equal(shared_address_capacity(s), version >= 7 ? 1024 : 256);
-        assert_int_equal(s->can_detach, version >= 8);
+        assert_true(s->has_newest_state && s->has_extra_addresses && s->can_detach);
         shared_state_unmap(s);
-}
-
-static void test_shared_state(void **state)
-{
-        check_shared_state("22ef7ed/shared-state.txt", 3);
-        check_shared_state("780f060/shared-state.txt", 7);
-        check_shared_state("4301bd2a/shared-state.txt", 8);
 }
 
 static void test_witness_packets(void **state)

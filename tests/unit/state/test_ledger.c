@@ -159,7 +159,7 @@ static void full_shared_state_refuses_entries(void **state)
         assert_true(shared_group_mark_free(&l->group[6]));
         assert_ptr_equal(shared_group_find_or_add(l, 1000), &l->group[6]);
         assert_true(epoch_is_none(shared_group_last_ended_epoch(&l->group[6])));
-        for (size_t i = 0; i < shared_address_capacity(l); i++) {
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++) {
                 ip.bytes[2] = (uint8_t)(i >> 8);
                 ip.bytes[3] = (uint8_t)i;
                 assert_non_null(shared_address_mark_held(l, &ip, 24, 1));
@@ -205,6 +205,8 @@ static void two_processes_share_one_state(void **state)
         assert_int_equal(shared_state_lease_end(l).us, 123456);
         assert_int_equal(ftruncate(fd, 100), -1); /* sealed */
         shared_state_unmap(other);
+        l->version = SHARED_STATE_VERSION_MIN - 1;
+        assert_int_equal(shared_state_map(fd, &other), -EBADMSG);
         l->version = SHARED_STATE_VERSION + 1;
         assert_int_equal(shared_state_map(fd, &other), -EBADMSG);
         shared_state_unmap(l);
@@ -273,31 +275,6 @@ static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
         close(fd);
 }
 
-/* The supervisor of before stays while its core is replaced by that of a later release. */
-static void earlier_layout_is_adopted(void **state)
-{
-        for (uint32_t version = 1; version < SHARED_STATE_VERSION; version++) {
-                int fd;
-                struct shared_state *l = fresh(&fd), *later;
-
-                l->version = version;
-                l->term = 9;
-                l->heard = 2;
-                assert_true(shared_group_mark_held(l, shared_group_find_or_add(l, 42), (struct epoch){1, 1}));
-                assert_int_equal(shared_state_map(fd, &later), 0);
-                assert_int_equal(later->version, SHARED_STATE_VERSION);
-                assert_int_equal(later->term, 9);
-                assert_int_equal(later->heard, 2);
-                assert_int_equal(shared_entry_get_state(&shared_group_find_or_add(later, 42)->state),
-                                 SHARED_ENTRY_HELD);
-                assert_int_equal(later->sync_request[0].requested, 0);
-                assert_false(later->has_newest_state);
-                shared_state_unmap(later);
-                shared_state_unmap(l);
-                close(fd);
-        }
-}
-
 /* Whoever renews the lease moves the supervisor's timer, which must never be due later than 20 ms after its end. */
 static void a_renewal_moves_the_supervisors_timer(void **state)
 {
@@ -318,9 +295,6 @@ static void a_renewal_moves_the_supervisors_timer(void **state)
                 assert_true(due.us >= now.us + s * 1000000LL);
         }
         close(in.lease_fd);
-        in.lease_fd = -1; /* an earlier supervisor wakes by itself */
-        supervisor_ipc_renew_lease(&in, instant_add(now, span_s(400)));
-        assert_int_equal(shared_state_lease_end(l).us, now.us + 400000000LL);
         shared_state_unmap(l);
         close(fd);
 }
@@ -336,7 +310,6 @@ int main(void)
                 cmocka_unit_test(full_shared_state_refuses_entries),
                 cmocka_unit_test(locks_make_room_before_groups_do),
                 cmocka_unit_test(two_processes_share_one_state),
-                cmocka_unit_test(earlier_layout_is_adopted),
                 cmocka_unit_test(version_8_has_its_flags_at_the_recorded_offsets),
                 cmocka_unit_test(a_frozen_group_resumes_only_in_its_epoch),
                 cmocka_unit_test(only_a_frozen_group_is_reassigned),

@@ -234,11 +234,6 @@ static bool arbiter_allows_reload(const struct core *core, const struct config *
 {
         if (!is_arbiter_change(core, fresh))
                 return true;
-        if (dry_run && !cluster_can_record_arbiter(core->cluster)) {
-                fputs("cannot change the arbiter while a node runs an earlier release; upgrade all nodes first\n",
-                      to);
-                return false;
-        }
         if (dry_run)
                 return are_enough_nodes_online(core, fresh, to);
         if (cluster_document(core->cluster)->arbiter.state != DOCUMENT_ARBITER_UNRECORDED)

@@ -470,8 +470,6 @@ static const char *format_deferred_response(const struct core *core, const struc
 static const char *refused_maintenance_text(const struct request *request, enum command_error error,
                                             char *text, size_t size)
 {
-        if (error == COMMAND_ERR_OLD_RELEASE)
-                return "when maintenance of a single group, resource or node is first used, all nodes must be online and run a release that supports it; start or upgrade the other nodes, or use 'haven maintenance on' for the whole cluster";
         if (error != COMMAND_ERR_NOT_POSSIBLE)
                 return cluster_command_error_text(error);
         text_format(

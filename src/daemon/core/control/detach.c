@@ -62,8 +62,6 @@ static const char *find_detach_obstacle(const struct core *core)
 
         if (core->detach_reply || core->restart_scheduled)
                 return "havend is already detaching or restarting";
-        if (!shared->can_detach)
-                return "the running havend is older than its haven-core process; run 'haven restart' first";
         if (getppid() == 1)
                 return "havend is process 1 of a container, whose processes all end with it";
         if (shared->cgroup_root[0] == '\0')
@@ -115,10 +113,9 @@ void core_detach_update(struct core *core)
                 api_reply_send(reply, 0, "detaching");
         else
                 refuse_detach(reply,
-                              d->error == COMMAND_ERR_OLD_RELEASE ? API_ERROR_UPGRADE_REQUIRED
-                              : d->error == COMMAND_ERR_NO_LEADER ? API_ERROR_NO_LEADER
-                              : d->error == COMMAND_ERR_BUSY      ? API_ERROR_BUSY
-                                                                  : API_ERROR_FAILED,
+                              d->error == COMMAND_ERR_NO_LEADER ? API_ERROR_NO_LEADER
+                              : d->error == COMMAND_ERR_BUSY    ? API_ERROR_BUSY
+                                                                : API_ERROR_FAILED,
                               d->refusal);
 }
 

@@ -6,9 +6,12 @@
  * start, while the running processes continue to serve. This file contains both sides: the running haven-core
  * starts the trial, and the new haven-core performs it in core_restart_dry_run(). */
 #include "base/child/child.h"
+#include "base/child/run.h"
 #include "base/cleanup.h"
 #include "base/handle.h"
+#include "base/system/proc.h"
 #include "base/text.h"
+#include "cluster/consensus/old_peers.h"
 #include "daemon/core/core.h"
 #include "daemon/core/quorum/quorum.h"
 #include "director/plan.h"
@@ -310,6 +313,22 @@ static bool can_write_state(const char *directory)
         return !error;
 }
 
+/* The running haven-core has started this process, and passes no version. Its executable remains accessible after
+ * an upgrade has replaced the file. */
+static bool is_running_release_too_old(const struct core *core)
+{
+        char name[NAME_SIZE], program[PATH_SIZE], text[256];
+
+        if (core->options.shared_state_version < SHARED_STATE_VERSION_MIN)
+                return true;
+        text_format(program, sizeof(program), "/proc/%d/exe", (int)getppid());
+        if (!proc_read_name(getppid(), name, sizeof(name)) || strcmp(name, "haven-core") != 0 ||
+            child_run_tool((char *[]){program, "--version", NULL}, span_s(10), text, sizeof(text)) != 0)
+                return false;
+        const char *space = strchr(text, ' ');
+        return space && strverscmp(space + 1, OLDEST_PEER_RELEASE) < 0;
+}
+
 int core_restart_dry_run(struct core *core)
 {
         char text[STATE_ERROR_SIZE], reason[KEY_ERROR_SIZE];
@@ -317,6 +336,12 @@ int core_restart_dry_run(struct core *core)
         struct keyring keys;
         struct persistent_state s;
 
+        if (is_running_release_too_old(core)) {
+                fputs("cannot restart: the running havend is older than " OLDEST_PEER_RELEASE
+                      "; " UPGRADE_STEP "\n",
+                      stderr);
+                return HAVEND_EXIT_FAILURE;
+        }
         if (key_load(core->config->key_path, &keys, reason) < 0) {
                 fprintf(stderr, "%s\n", reason);
                 return HAVEND_EXIT_CONFIG;

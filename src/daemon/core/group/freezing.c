@@ -62,11 +62,6 @@ static void describe_freeze_obstacle(const struct core *core, int group, uint8_t
                 text_format(text, size, "it depends on group %s, which cannot be frozen",
                             core->config->group[prediction.other].name);
                 break;
-        case FREEZE_OBSTACLE_OLD_VERSION:
-                text_format(text, size,
-                            "%s runs an earlier release of haven, or its release is not known yet",
-                            core->config->node[prediction.other].name);
-                break;
         }
 }
 

@@ -67,7 +67,7 @@ bool core_has_unconfigured_address(const struct core *core)
 {
         struct shared_state *shared = core->inherited.shared;
 
-        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++)
                 if (shared_entry_get_state(&shared_address_at(shared, i)->state) != SHARED_ENTRY_FREE &&
                     !is_address_configured(core->config, &shared_address_at(shared, i)->ip))
                         return true;
@@ -78,7 +78,7 @@ void core_addresses_reload(struct core *core)
 {
         struct shared_state *shared = core->inherited.shared;
 
-        for (size_t i = 0; i < shared_address_capacity(shared); i++) {
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++) {
                 struct shared_address *a = shared_address_at(shared, i);
                 if (shared_entry_get_state(&a->state) == SHARED_ENTRY_HELD &&
                     !is_address_configured(core->config, &a->ip) && shared_address_begin_release(a))
@@ -98,7 +98,7 @@ static void for_each_address(struct core *core, int group, bool (*change)(struct
         const struct config_group *g = &core->config->group[group];
         struct shared_state *shared = core->inherited.shared;
 
-        for (size_t i = 0; i < shared_address_capacity(shared); i++)
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY; i++)
                 for (size_t r = 0; r < g->resource_count; r++)
                         if (g->resource[r].kind == RESOURCE_ADDRESS &&
                             shared_address_at(shared, i)->ip.family != 0 &&

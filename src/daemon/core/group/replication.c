@@ -8,6 +8,7 @@
 #include "base/problem/types.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
+#include "cluster/consensus/old_peers.h"
 #include "cluster/placement/what_if.h"
 #include "config/resource/replicas.h"
 #include "config/resource_type.h"
@@ -75,6 +76,8 @@ static struct replica_placement get_replica_placement(const struct core *core, u
 
 void core_replication_update(struct core *core)
 {
+        if (old_peers_must_wait(core->cluster))
+                return;
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 if (!core->settings->group[i].replicated)
@@ -457,6 +460,8 @@ static bool runs_elsewhere(const struct core *core, int group, const struct assi
 
 void core_mirrors_update(struct core *core)
 {
+        if (old_peers_must_wait(core->cluster))
+                return;
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct config_group *g = &core->config->group[i];
                 const struct assignment *a = core_assignment(core, (int)i);

@@ -13,6 +13,7 @@
 #include "base/system/libsystemd.h"
 #include "base/system/memory_file.h"
 #include "base/text.h"
+#include "cluster/consensus/old_peers.h"
 #include "config/node_overrides.h"
 #include "config/resource_type.h"
 #include "daemon/core/problems/clients.h"
@@ -29,6 +30,7 @@
 #include <signal.h>
 #include <sodium.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -411,6 +413,37 @@ bool core_inspection_write(struct core *core, int node, struct writer *w)
         return core->inspector && transfer_write(core->inspector->descriptions, node, instant_now(), w);
 }
 
+/* Releases up to 0.6.0 do not name themselves. `links` is from 0.4.0, and the members of a group from 0.5.0, which
+ * is thus recognized only while it runs a service. */
+static bool describes_old_release(const json_t *description)
+{
+        const char *release = json_get_string(description, "release"), *name;
+        json_t *groups = json_object_get(description, "groups"), *group;
+
+        if (release[0])
+                return strverscmp(release, OLDEST_PEER_RELEASE) < 0;
+        json_object_foreach(groups, name, group)
+        {
+                if (json_object_get(group, "config") ||
+                    (json_object_get(group, "packages") && !json_object_get(group, "versions")))
+                        return true;
+        }
+        return json_object_get(description, "links");
+}
+
+static void on_peer_described(struct core *core, int node)
+{
+        size_t size;
+        const uint8_t *text = transfer_peer_report(core->inspector->descriptions, node, instant_now(),
+                                                   DESCRIPTION_MAX_AGE, &size);
+        json_auto_t *description = text ? json_loadb((const char *)text, size, 0, NULL) : NULL;
+
+        repeat_soon(core->inspector, span_s(1));
+        core_dispatch_event(core, &(struct cluster_event){.type = CLUSTER_EV_PEER_DESCRIBED,
+                                                          .node = (uint8_t)node,
+                                                          .yes = describes_old_release(description)});
+}
+
 void core_inspection_read(struct core *core, int node, struct reader *r)
 {
         uint64_t offset = reader_get_u64(r) - (uint64_t)instant_wall_clock_us();
@@ -419,7 +452,7 @@ void core_inspection_read(struct core *core, int node, struct reader *r)
                 return;
         core->inspector->clock_offset[node] = span_us((int64_t)offset);
         if (transfer_read(core->inspector->descriptions, node, instant_now(), r))
-                repeat_soon(core->inspector, span_s(1));
+                on_peer_described(core, node);
 }
 
 static void publish_description(struct inspector *in, const json_t *description)

@@ -2,6 +2,7 @@
 #include "daemon/core/problems/problems.h"
 
 #include "base/problem/types.h"
+#include "cluster/consensus/old_peers.h"
 #include "daemon/core/group/maintenance.h"
 #include "daemon/core/problems/inspection.h"
 
@@ -120,6 +121,9 @@ static bool raise_problems_of_node(const struct core *core, int node, const stru
                         raise_node_offline(core, node, &reason, &about);
                 return false;
         }
+        if (old_peers_is_too_old(core->cluster, (uint8_t)node))
+                problem_raise(&about, &problem_release_too_old,
+                              "%s runs a release of haven that is too old for this cluster", about.node);
         if (reason.code == CODE_STATE_UNWRITABLE)
                 problem_raise(&about, &problem_state_unwritable, "%s %s", about.node, reason.text);
         if (reason.code == CODE_STATE_INVALID || reason.code == CODE_STATE_OUTDATED ||

@@ -23,7 +23,7 @@ static bool add_inherited_addresses(struct core *core)
         struct shared_state *shared = core->inherited.shared;
         int error = 0;
 
-        for (size_t i = 0; i < shared_address_capacity(shared) && !error; i++) {
+        for (size_t i = 0; i < SHARED_ADDRESS_CAPACITY && !error; i++) {
                 struct shared_address *a = shared_address_at(shared, i);
                 enum shared_entry_state state = shared_entry_get_state(&a->state);
                 if (state != SHARED_ENTRY_FREE)

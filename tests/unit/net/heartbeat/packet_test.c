@@ -290,7 +290,7 @@ static void maintenance_commands_are_sent_as_recorded(void **state)
         assert_non_null(section);
         for (size_t i = 0; i < ARRAY_SIZE(kinds); i++, section[3]++) {
                 sample_message(&message);
-                message.feature_level = FEATURE_MAINTENANCE;
+                message.feature_level = 4;
                 message.command = (struct cluster_command){.type = kinds[i],
                                                            .id = 5,
                                                            .group = text_hash("web"),
