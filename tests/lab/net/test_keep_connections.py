@@ -45,7 +45,8 @@ def on(machine, function):
 
 
 class Site:
-    def __init__(self, lab, cluster, family=4, nodes=2, time="10m", everywhere=False, settings="", prepare=None, firewall=True):
+    def __init__(self, lab, cluster, family=4, nodes=2, time="10m", everywhere=False, settings="", prepare=None, firewall=True,
+                 beta_program=None):
         self.lab = lab
         names, (self.address, prefix) = ", ".join(NAMES[:nodes]), ADDRESSES[family]
         process = "process server { command = %s  ready-after = 1s  %s }" % (
@@ -61,6 +62,7 @@ class Site:
             machine.run("nft", "-f", "-", input=FIREWALL * firewall)
             if prepare:
                 prepare(lab, machine)
+        self.c["beta"].program = beta_program or self.c["beta"].program
         self.c.start()
         self.c.move_when_fit("web", "alpha")
         self.c.wait_group("web", "alpha")
@@ -498,12 +500,7 @@ def test_large_number_of_connections_is_shown_as_a_lower_bound(lab, cluster):
 
 
 def test_connections_are_kept_to_and_from_a_node_of_the_earlier_release(lab, cluster):
-    earlier = earlier_havend()
-    s = Site(lab, cluster)
-    beta = s.c["beta"]
-    beta.stop()
-    beta.program = earlier
-    beta.start()
+    s = Site(lab, cluster, beta_program=earlier_havend())
     first = s.connect()
     s.move("beta")
     first[0].settimeout(5)
