@@ -86,7 +86,7 @@ Files
 Ignored
 	Sockets, devices, network file systems, and what belongs to the machine, such as _/etc/localtime_, _/proc_, _/run_ and _/tmp_.
 
-An anonymous volume, a writable directory that contains the compose file, and a read-only mount that exceeds the limits of *same* are
+An anonymous volume, a writable directory that contains the compose file, and a read-only mount that exceeds 16 MiB or 10,000 entries are
 neither data nor files. Neither is a single writable file that is an SQLite database, or is open for writing and not named _\*.log_; mount
 its directory instead. If any of these, or data that nothing replicates, contains a file, health reports *state-not-replicated*, and
 *no other node takes over*. To allow that anyway, add the problem to the cluster's *accept* setting, as in "state-not-replicated

@@ -207,8 +207,9 @@ order.
 
 # EQUAL FILES
 
-For the paths in *same*, haven compares contents, modes, the names of owners, file capabilities, and the targets of symbolic links, which it
-never follows. *haven copy* also compares and copies security labels, such as SELinux's; a file keeps its labels if the original has none.
+For the paths in *same*, haven compares contents, modes, the names of owners, access control lists, file capabilities, and the targets of
+symbolic links, which it never follows. Access and default lists are compared and copied by the names of their users and groups.
+*haven copy* also compares and copies security labels, such as SELinux's; a file keeps its labels if the original has none.
 Files named _.\*.lock_, _.\*.swp_, _.\*.swo_ or _\*.dpkg-\*_ are ignored. Times, hard links and other extended attributes are neither
 compared nor copied.
 
@@ -216,8 +217,8 @@ compared nor copied.
 service's configuration includes them, as nginx's _sites-enabled/\*_ does.
 
 A path cannot overlap a mirror, a database, or files that belong to one machine: its name, SSH host keys, network and disk configuration,
-accounts, and haven's own files. It can hold 16 MiB in 10,000 entries, but no special files, mount points or access control lists. The
-directories above it must not be symbolic links.
+accounts, and haven's own files. It can hold 1 GiB in 10,000 entries, but no special files or mount points. Every inspection reads all of
+it, so prefer a mirror for large paths. The directories above it must not be symbolic links.
 
 While a node lacks a file that the active node has in these paths, it gets the group only in a failover or a shutdown. *haven move*,
 *standby* and *drill* first compare the present files, and are refused without *--force*. An automatic failback waits; for that, the nodes
@@ -238,7 +239,8 @@ The command changes nothing in these cases:
 
 - A directory that it must remove contains an ignored file.
 - A directory above the path protects the files on this node, but not on the other.
-- The owner of a file does not exist on the other node, or is an ID that has a name only there.
+- The owner of a file, or an account in its access control list, does not exist on the other node, or is an ID that has a name only there.
+- One of the nodes still has release 0.6.0.
 
 *--dry-run*
 	Only shows the differences.
@@ -256,7 +258,7 @@ The command changes nothing in these cases:
 
 *--json*
 	Prints *changed*, *saved* (the directory on each node) and *differences*, each with *node*, *path* and *change*, which is "create",
-	"remove", "type", "content", "owner", "mode", "capabilities" or "labels".
+	"remove", "type", "content", "owner", "mode", "acl", "capabilities" or "labels".
 
 # OPTIONAL RESOURCES
 

@@ -430,6 +430,7 @@ unchanged.
 	Fetches the configuration and the key from the inviting server, validates and installs them, and prints the next steps. The token _WORD_
 	is read from standard input if it is omitted. Files of another cluster are kept with the suffix .before-join. If there is any error,
 	neither the configuration nor the key is changed. The command first provides the needs of the services; see *PREPARING A NEW NODE*.
+	Install the same release on both servers.
 
 	The token can be used once, and five wrong tokens cancel the invitation. Each server proves that it knows the token without sending it,
 	and the transfer is encrypted and authenticated with X25519 session keys. With an invitation by *haven setup*, the same address can use
@@ -460,10 +461,13 @@ Units
 
 Files
 	The services' configuration, the paths of *same*, unit files, local certificate authorities, and programs that no package has are
-	copied. A path in _/etc_ becomes equal to the inviting node's, and replaced files go to _/var/backups/haven-join_.
+	copied. A path in _/etc_ becomes equal to the inviting node's, and replaced files go to a new directory in _/var/backups/haven-join_.
 	A mail server also gets _/etc/mailname_ and _/etc/aliases_. Elsewhere, no file is replaced. Missing directories are
 	created. The contents of replicated directories are not copied, and neither are the files of the machine, such as its network
 	configuration, firewall rules, host keys and _/etc/hosts_.
+
+	Access control lists are translated by name. If one names a user or group that this machine lacks, the path is not changed and the
+	command fails; create the account, and repeat the command. The temporary files that *haven copy* ignores are left out.
 
 Ports
 	If nftables, iptables, ufw or firewalld drops packets by default, haven's ports are opened as with *haven firewall --open*. The rules

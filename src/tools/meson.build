@@ -1,5 +1,6 @@
 subdir('web')
 subdir('import')
 subdir('ldirectord')
+subdir('transfer')
 subdir('admin')
 subdir('cli')

@@ -1,4 +1,4 @@
-/* Reads and validates the trees of the setting `same` (file_tree.h). */
+/* Reads and validates trees of files (file_tree.h). */
 #include "monitor/inspect/file_tree.h"
 
 #include "base/cleanup.h"
@@ -7,27 +7,29 @@
 #include "base/parse.h"
 #include "base/path.h"
 #include "base/text.h"
+#include "monitor/inspect/file_acl.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <grp.h>
 #include <pwd.h>
-#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <sys/param.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define BASE64 sodium_base64_VARIANT_ORIGINAL
+#define BASE64            sodium_base64_VARIANT_ORIGINAL
+#define OPEN_ENTRY        (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)
+#define LENIENT_DEPTH_MAX 200
 
 struct scan {
+        struct file_tree_options options;
         json_t *tree;
         const char *root;
-        size_t bytes;
+        off_t bytes, embedded;
         dev_t device;
-        bool hides_names, names_only;
         char *why;
 };
 
@@ -72,7 +74,8 @@ static bool fail(struct scan *s, const char *path, const char *reason)
         char name[PATH_MAX];
 
         text_format(s->why, FILE_TREE_ERROR_SIZE, "%s: %s",
-                    s->hides_names && strcmp(path, s->root) != 0 ? file_tree_public_name(path, name) : path,
+                    s->options.hides_names && strcmp(path, s->root) != 0 ? file_tree_public_name(path, name)
+                                                                         : path,
                     reason);
         text_sanitize(s->why);
         return false;
@@ -82,39 +85,43 @@ static bool fail_too_large(struct scan *s)
 {
         return fail(
                 s, s->root,
-                "exceeds the limit of 16 MiB, 10,000 entries or 32 levels; list smaller paths, or use a mirror");
+                s->options.is_lenient
+                        ? "has more than 200 levels of directories; remove some"
+                        : "exceeds the limit of 1 GiB, 10,000 entries or 32 levels; list smaller paths, or use a mirror");
 }
 
-static json_t *encode(const char *data, size_t size)
+json_t *file_tree_encode(const void *data, size_t size)
 {
         size_t length = sodium_base64_encoded_len(size, BASE64);
         char *text = malloc(length);
-        json_t *value =
-                text ? json_string(sodium_bin2base64(text, length, (const uint8_t *)data, size, BASE64))
-                     : NULL;
+        json_t *value = text ? json_string(sodium_bin2base64(text, length, data, size, BASE64)) : NULL;
 
         free(text);
         return value;
 }
 
+/* Consumes `content`, the members that follow the owner. */
 static void add_entry(struct scan *s, const char *path, const char *type, const struct stat *st,
-                      const char *data, size_t size)
+                      json_t *content)
 {
-        const struct passwd *user = s->names_only ? NULL : getpwuid(st->st_uid);
-        const struct group *group = s->names_only ? NULL : getgrgid(st->st_gid);
-        json_t *entry = json_pack("{s:s, s:i, s:o, s:o, s:o}", "type", type, "mode",
-                                  (int)(st->st_mode & 07777), "user",
-                                  user && text_is_sanitized(user->pw_name) ? json_string(user->pw_name)
-                                                                           : json_integer(st->st_uid),
-                                  "group",
-                                  group && text_is_sanitized(group->gr_name) ? json_string(group->gr_name)
-                                                                             : json_integer(st->st_gid),
-                                  "data", encode(data, size));
+        const struct passwd *user = s->options.names_only ? NULL : getpwuid(st->st_uid);
+        const struct group *group = s->options.names_only ? NULL : getgrgid(st->st_gid);
+        json_t *entry =
+                json_pack("{s:s, s:i, s:o, s:o}", "type", type, "mode", (int)(st->st_mode & 07777), "user",
+                          user && text_is_sanitized(user->pw_name) ? json_string(user->pw_name)
+                                                                   : json_integer(st->st_uid),
+                          "group",
+                          group && text_is_sanitized(group->gr_name) ? json_string(group->gr_name)
+                                                                     : json_integer(st->st_gid));
 
         /* A tree without this entry would delete the file on the other nodes. */
-        if (json_object_set_new(s->tree, path, entry) != 0)
+        if (json_object_update_new(entry, content) != 0 || json_object_set_new(s->tree, path, entry) != 0)
                 abort();
-        s->bytes += size;
+}
+
+static json_t *describe_data(const char *data, size_t size)
+{
+        return json_pack("{s:o}", "data", file_tree_encode(data, size));
 }
 
 /* Each kernel maintains the values of IMA and EVM for its own inodes. */
@@ -132,18 +139,18 @@ static bool scan_attributes(struct scan *s, int at, const char *path)
         const char *file = PATH_FORMAT("/proc/self/fd/%d%s", at, strrchr(path, '/'));
         json_t *entry = json_object_get(s->tree, path);
         json_auto_t *labels = json_object();
-        ssize_t length = s->names_only || !entry ? 0 : llistxattr(file, names, sizeof(names));
+        ssize_t length = s->options.names_only || !entry ? 0 : llistxattr(file, names, sizeof(names));
 
         if (length < 0)
                 return errno == ENOTSUP || fail(s, path, strerror(errno));
         for (const char *name = names; name < names + length; name += strlen(name) + 1) {
                 bool is_capability = strcmp(name, FILE_TREE_CAPABILITY) == 0;
-                if (!is_capability && !is_label(name))
+                if (!is_capability && (s->options.is_lenient || !is_label(name)))
                         continue;
                 ssize_t n = lgetxattr(file, name, value, sizeof(value));
                 if (n < 0 ||
                     json_object_set_new(is_capability ? entry : labels, is_capability ? "capability" : name,
-                                        encode(value, (size_t)n)) != 0)
+                                        file_tree_encode(value, (size_t)n)) != 0)
                         return fail(s, path, strerror(errno));
         }
         if (json_object_size(labels) > 0)
@@ -151,17 +158,98 @@ static bool scan_attributes(struct scan *s, int at, const char *path)
         return true;
 }
 
+void file_tree_begin_digest(crypto_generichash_state *state)
+{
+        crypto_generichash_init(state, NULL, 0, crypto_generichash_BYTES);
+}
+
+json_t *file_tree_end_digest(crypto_generichash_state *state)
+{
+        uint8_t digest[crypto_generichash_BYTES];
+
+        crypto_generichash_final(state, digest, sizeof(digest));
+        return file_tree_encode(digest, sizeof(digest));
+}
+
+const char *file_tree_error_text(int error)
+{
+        return error == -ESTALE ? "changed while it was read; try again" : strerror(-error);
+}
+
+/* Reads the first `size` bytes. `consume` may be NULL. Returns 0 or a negative errno. */
+static int read_content(int fd, json_int_t size, file_tree_consumer *consume, void *user, json_t **ret_digest)
+{
+        static uint8_t piece[1 << 16];
+        crypto_generichash_state state;
+
+        file_tree_begin_digest(&state);
+        for (ssize_t n; size > 0; size -= n) {
+                n = io_read_up_to(fd, piece, (size_t)MIN(size, (json_int_t)sizeof(piece)));
+                int error = n < 0 ? (int)n : n == 0 ? -ESTALE : consume ? consume(piece, (size_t)n, user) : 0;
+                if (error)
+                        return error;
+                crypto_generichash_update(&state, piece, (size_t)n);
+        }
+        *ret_digest = file_tree_end_digest(&state);
+        return 0;
+}
+
+int file_tree_read_content(const char *path, const json_t *entry, file_tree_consumer *consume, void *user)
+{
+        auto_close int at = file_tree_open_parent(path);
+        json_auto_t *digest = NULL;
+        struct stat st;
+
+        if (at < 0)
+                return at;
+        auto_close int fd = openat(at, strrchr(path, '/') + 1, OPEN_ENTRY);
+        if (fd == -1 || fstat(fd, &st) == -1)
+                return -errno;
+        int error = S_ISREG(st.st_mode)
+                            ? read_content(fd, json_get_integer(entry, "size"), consume, user, &digest)
+                            : -ESTALE;
+        return error || json_equal(digest, json_object_get(entry, "digest")) ? error : -ESTALE;
+}
+
+static int embed_file(struct scan *s, int fd, const char *path, const struct stat *st)
+{
+        auto_free char *data = malloc((size_t)st->st_size + 1);
+        ssize_t n = data ? io_read_up_to(fd, data, (size_t)st->st_size) : -ENOMEM;
+
+        if (n != st->st_size)
+                return n < 0 ? (int)n : -ESTALE;
+        add_entry(s, path, "file", st, describe_data(data, (size_t)n));
+        s->embedded += n;
+        return 0;
+}
+
+static int digest_file(struct scan *s, int fd, const char *path, const struct stat *st)
+{
+        json_t *digest = NULL;
+        int error = read_content(fd, st->st_size, NULL, NULL, &digest);
+
+        if (!error)
+                add_entry(s, path, "file", st,
+                          json_pack("{s:I, s:o, s:o*}", "size", (json_int_t)st->st_size, "digest", digest,
+                                    "mtime", s->options.has_times ? json_integer(st->st_mtime) : NULL));
+        return error;
+}
+
 static bool scan_file(struct scan *s, int fd, const char *path, const struct stat *st)
 {
-        if (st->st_size > FILE_TREE_BYTES_MAX)
-                return fail_too_large(s);
-        char *data = malloc((size_t)st->st_size + 1);
-        ssize_t n = data ? io_read_up_to(fd, data, (size_t)st->st_size + 1) : -ENOMEM;
-        if (n == st->st_size)
-                add_entry(s, path, "file", st, data, (size_t)n);
-        free(data);
-        return n == st->st_size ||
-               fail(s, path, n < 0 ? strerror((int)-n) : "changed while it was read; try again");
+        char more;
+
+        if (!s->options.is_lenient) {
+                if (st->st_size > FILE_TREE_BYTES_MAX - s->bytes)
+                        return fail_too_large(s);
+                s->bytes += st->st_size;
+        }
+        int error = s->options.embeds_content && st->st_size <= FILE_TREE_SMALL_BYTES - s->embedded
+                            ? embed_file(s, fd, path, st)
+                            : digest_file(s, fd, path, st);
+        if (!error && !s->options.is_lenient && io_read_up_to(fd, &more, 1) != 0)
+                error = -ESTALE;
+        return !error || fail(s, path, file_tree_error_text(error));
 }
 
 static bool scan_entry(struct scan *s, int at, const char *path, int depth);
@@ -184,12 +272,15 @@ static bool scan_directory(struct scan *s, int fd, const char *path, const struc
 
         if (depth == 0)
                 s->device = st->st_dev;
-        if (st->st_dev != s->device && !s->names_only)
-                return fail(s, path, "is another file system; list only paths without mount points");
+        add_entry(s, path, "directory", st, describe_data("", 0));
+        if (s->options.is_shallow)
+                return true;
+        if (st->st_dev != s->device && !s->options.names_only)
+                return s->options.is_lenient ||
+                       fail(s, path, "is another file system; list only paths without mount points");
         int count = scandirat(fd, ".", &entries, is_listed, compare_names);
         if (count < 0)
                 return fail(s, path, strerror(errno));
-        add_entry(s, path, "directory", st, "", 0);
         for (int i = 0; i < count; i++) {
                 good = good && scan_entry(s, fd, PATH_FORMAT("%s/%s", path, entries[i]->d_name), depth + 1);
                 free(entries[i]);
@@ -202,54 +293,56 @@ static bool scan_directory(struct scan *s, int fd, const char *path, const struc
 static bool scan_entry(struct scan *s, int at, const char *path, int depth)
 {
         const char *name = strrchr(path, '/') + 1;
+        bool is_lenient = s->options.is_lenient;
         char target[PATH_MAX];
         struct stat st;
 
-        if (depth > FILE_TREE_DEPTH_MAX || s->bytes > FILE_TREE_BYTES_MAX ||
-            json_object_size(s->tree) >= FILE_TREE_ENTRIES_MAX)
+        if (is_lenient ? depth > LENIENT_DEPTH_MAX
+                       : depth > FILE_TREE_DEPTH_MAX || json_object_size(s->tree) >= FILE_TREE_ENTRIES_MAX)
                 return fail_too_large(s);
         if (!text_is_sanitized(path) || strlen(path) >= PATH_MAX)
-                return fail(s, path, "the name is too long, or is not printable UTF-8; rename the file");
+                return is_lenient ||
+                       fail(s, path, "the name is too long, or is not printable UTF-8; rename the file");
         if (fstatat(at, name, &st, AT_SYMLINK_NOFOLLOW) == -1)
                 return errno == ENOENT || fail(s, path, strerror(errno));
-        if (s->names_only && !S_ISDIR(st.st_mode)) {
+        if (s->options.skips && s->options.skips(path, &st, s->options.user))
+                return true;
+        if (s->options.names_only && !S_ISDIR(st.st_mode)) {
                 if (S_ISREG(st.st_mode) || S_ISLNK(st.st_mode))
-                        add_entry(s, path, S_ISREG(st.st_mode) ? "file" : "link", &st, "", 0);
+                        add_entry(s, path, S_ISREG(st.st_mode) ? "file" : "link", &st, describe_data("", 0));
                 return true;
         }
         if (S_ISLNK(st.st_mode)) {
                 ssize_t n = readlinkat(at, name, target, sizeof(target));
                 if (n < 0)
                         return fail(s, path, strerror(errno));
-                add_entry(s, path, "link", &st, target, (size_t)n);
+                add_entry(s, path, "link", &st, describe_data(target, (size_t)n));
                 return scan_attributes(s, at, path);
         }
         if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
-                return fail(s, path, "is not a file, directory or symbolic link; move it elsewhere");
-        auto_close int fd = openat(at, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+                return is_lenient ||
+                       fail(s, path, "is not a file, directory or symbolic link; move it elsewhere");
+        auto_close int fd = openat(at, name, OPEN_ENTRY);
         if (fd == -1 || fstat(fd, &st) == -1)
                 return fail(s, path, strerror(errno));
-        /* Without its access control list, the mode of a copy could admit more users. */
-        if (!s->names_only && (fgetxattr(fd, "system.posix_acl_access", NULL, 0) > 0 ||
-                               fgetxattr(fd, "system.posix_acl_default", NULL, 0) > 0))
-                return fail(s, path,
-                            "has an access control list, which haven does not copy; use a group instead");
-        return (S_ISDIR(st.st_mode) ? scan_directory(s, fd, path, &st, depth)
-                                    : scan_file(s, fd, path, &st)) &&
-               scan_attributes(s, at, path);
+        if (!(S_ISDIR(st.st_mode) ? scan_directory(s, fd, path, &st, depth) : scan_file(s, fd, path, &st)))
+                return false;
+        int error = s->options.names_only ? 0 : file_acl_read(fd, json_object_get(s->tree, path));
+        return error ? fail(s, path, strerror(-error)) : scan_attributes(s, at, path);
 }
 
-static json_t *scan_tree(const char *path, bool hides_names, bool names_only,
-                         char why[static FILE_TREE_ERROR_SIZE])
+json_t *file_tree_read(const char *path, const struct file_tree_options *options,
+                       char why[static FILE_TREE_ERROR_SIZE])
 {
         json_auto_t *tree = json_object();
-        struct scan s = {
-                .tree = tree, .root = path, .hides_names = hides_names, .names_only = names_only, .why = why};
+        struct scan s = {.options = options ? *options : (struct file_tree_options){0},
+                         .tree = tree,
+                         .root = path,
+                         .why = why};
         auto_close int parent = file_tree_open_parent(path);
         bool good =
                 parent >= 0
-                        ? scan_entry(&s, parent, path, 0) &&
-                                  (s.bytes <= FILE_TREE_BYTES_MAX || fail_too_large(&s))
+                        ? scan_entry(&s, parent, path, 0)
                         : parent == -ENOENT ||
                                   fail(&s, path,
                                        parent == -ENOTDIR
@@ -257,16 +350,6 @@ static json_t *scan_tree(const char *path, bool hides_names, bool names_only,
                                                : strerror(-parent));
 
         return good ? json_incref(tree) : NULL;
-}
-
-json_t *file_tree_read(const char *path, char why[static FILE_TREE_ERROR_SIZE])
-{
-        return scan_tree(path, false, false, why);
-}
-
-json_t *file_tree_inspect(const char *path, bool names_only, char why[static FILE_TREE_ERROR_SIZE])
-{
-        return scan_tree(path, true, names_only, why);
 }
 
 json_t *file_tree_take_member(json_t *tree, const char *member)
@@ -282,12 +365,7 @@ json_t *file_tree_take_member(json_t *tree, const char *member)
         return values;
 }
 
-char *file_tree_decode(const json_t *entry, size_t *ret_size)
-{
-        return file_tree_decode_value(json_object_get(entry, "data"), ret_size);
-}
-
-char *file_tree_decode_value(const json_t *value, size_t *ret_size)
+char *file_tree_decode(const json_t *value, size_t *ret_size)
 {
         const char *text = json_is_string(value) ? json_string_value(value) : "";
         size_t n = strlen(text);
@@ -309,7 +387,7 @@ static bool is_valid_owner(const json_t *owner)
 static bool is_valid_value(const json_t *value)
 {
         size_t size = 0;
-        char *data = file_tree_decode_value(value, &size);
+        char *data = file_tree_decode(value, &size);
         bool is_valid = json_is_string(value) && data && size <= XATTR_SIZE_MAX;
 
         free(data);
@@ -327,7 +405,16 @@ static bool has_valid_attributes(const json_t *entry)
                 if (!is_label(name) || !is_valid_value(value))
                         return false;
         }
-        return (!labels || json_object_size(labels) > 0) && (!capability || is_valid_value(capability));
+        return (!labels || json_object_size(labels) > 0) && (!capability || is_valid_value(capability)) &&
+               file_acl_is_valid(entry);
+}
+
+static bool has_valid_content(const json_t *entry)
+{
+        if (!json_has_string(entry, "type", "file"))
+                return is_valid_value(json_object_get(entry, "data"));
+        return json_get_integer_or(entry, "size", -1) >= 0 &&
+               is_valid_value(json_object_get(entry, "digest"));
 }
 
 /* `directories` has the directories that precede the entry. */
@@ -346,25 +433,34 @@ bool file_tree_is_valid(const json_t *tree, const char *root)
 {
         static const char *const types[] = {"directory", "file", "link"};
         json_auto_t *directories = json_object();
-        size_t bytes = 0, size = 0;
         const char *path;
         json_t *entry;
 
         json_object_foreach((json_t *)tree, path, entry)
         {
-                char *data = file_tree_decode(entry, &size);
-                bool is_decoded = data != NULL;
                 json_int_t mode = json_get_integer_or(entry, "mode", -1);
-                free(data);
-                bytes += size;
-                if (!is_decoded || json_get_enum(entry, "type", types, ARRAY_SIZE(types)) < 0 || mode < 0 ||
-                    mode > 07777 || !is_valid_owner(json_object_get(entry, "user")) ||
+                if (!has_valid_content(entry) || json_get_enum(entry, "type", types, ARRAY_SIZE(types)) < 0 ||
+                    mode < 0 || mode > 07777 || !is_valid_owner(json_object_get(entry, "user")) ||
                     !is_valid_owner(json_object_get(entry, "group")) || !has_valid_attributes(entry) ||
                     !is_valid_path(path, root, directories))
                         return false;
                 if (json_has_string(entry, "type", "directory"))
                         json_object_set_new(directories, path, json_true());
         }
-        return json_is_object(tree) && json_object_size(tree) <= FILE_TREE_ENTRIES_MAX &&
-               bytes <= FILE_TREE_BYTES_MAX;
+        return json_is_object(tree);
+}
+
+bool file_tree_fits(const json_t *tree, json_int_t bytes)
+{
+        const char *path;
+        json_t *entry;
+
+        json_object_foreach((json_t *)tree, path, entry)
+        {
+                json_int_t size = MAX(json_get_integer(entry, "size"), 0);
+                if (size > bytes)
+                        return false;
+                bytes -= size;
+        }
+        return json_object_size(tree) <= FILE_TREE_ENTRIES_MAX;
 }

@@ -177,7 +177,7 @@ static void add_file(struct file_set *set, const char *path, bool scans)
 {
         char digest[DIGEST_TEXT_SIZE];
         auto_free char *text = NULL;
-        ssize_t n = file_read_all(path, set->only_scans ? FILE_TREE_BYTES_MAX : FILE_SIZE_MAX, &text);
+        ssize_t n = file_read_all(path, set->only_scans ? FILE_TREE_SMALL_BYTES : FILE_SIZE_MAX, &text);
 
         if (n < 0) {
                 inspect_report_skipped(set->in, path, "%s is not compared: %s", path, strerror((int)-n));

@@ -187,7 +187,7 @@ void inspect_same_paths(struct inspection *in);
 
 /* same.c. Returns whether the group's setting `same` covers the path. */
 bool inspect_is_same_path(const json_t *group, const char *path);
-/* same.c. Returns the result of file_tree_inspect() without backup files. */
+/* same.c. Returns the tree without backup files. `why` may be shown to all users. */
 json_t *inspect_read_same_path(const char *root, bool names_only, char why[static FILE_TREE_ERROR_SIZE]);
 /* files.c. Returns whether the file is named like a backup by an editor, a package or an administrator. */
 bool inspect_is_backup(const char *path);

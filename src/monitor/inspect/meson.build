@@ -1,4 +1,4 @@
-file_tree_lib = static_library('file_tree', 'file_tree.c', include_directories: inc, dependencies: [base, jansson, sodium])
+file_tree_lib = static_library('file_tree', 'file_acl.c', 'file_tree.c', include_directories: inc, dependencies: [base, jansson, sodium])
 file_tree = declare_dependency(link_with: file_tree_lib, include_directories: inc, dependencies: [base, jansson, sodium])
 
 inspect_request_lib = static_library('inspect_request', 'request.c', include_directories: inc, dependencies: [base, config, jansson])

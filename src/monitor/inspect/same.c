@@ -33,19 +33,21 @@ static const char *find_reference_node(const struct inspection *in, const json_t
 }
 
 /* files.c compares the backups that a program includes, and `haven copy` lists all. */
+static bool is_backup(const char *path, const struct stat *st, const void *root)
+{
+        return S_ISREG(st->st_mode) && inspect_is_backup(path) && strcmp(path, root) != 0;
+}
+
+/* The content is embedded because the digest of the tree must equal that of release 0.6.0. */
 json_t *inspect_read_same_path(const char *root, bool names_only, char why[static FILE_TREE_ERROR_SIZE])
 {
-        json_t *tree = file_tree_inspect(root, names_only, why), *entry;
-        const char *path;
-        void *next;
+        const struct file_tree_options options = {.hides_names = true,
+                                                  .names_only = names_only,
+                                                  .embeds_content = true,
+                                                  .skips = is_backup,
+                                                  .user = root};
 
-        json_object_foreach_safe(tree, next, path, entry)
-        {
-                if (json_has_string(entry, "type", "file") && inspect_is_backup(path) &&
-                    strcmp(path, root) != 0)
-                        json_object_del(tree, path);
-        }
-        return tree;
+        return file_tree_read(root, &options, why);
 }
 
 static void check_cron(struct inspection *in, const char *unit)

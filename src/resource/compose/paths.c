@@ -66,7 +66,7 @@ static struct {
 static int exceeds_limits(const char *path, const struct stat *st, int type, struct FTW *where)
 {
         measured.bytes += type == FTW_F ? (size_t)st->st_size : 0;
-        return ++measured.entries > FILE_TREE_ENTRIES_MAX || measured.bytes > FILE_TREE_BYTES_MAX ||
+        return ++measured.entries > FILE_TREE_ENTRIES_MAX || measured.bytes > FILE_TREE_SMALL_BYTES ||
                where->level >= FILE_TREE_DEPTH_MAX;
 }
 

@@ -6,21 +6,24 @@
 #include "base/log.h"
 #include "base/path.h"
 #include "base/text.h"
-#include "monitor/inspect/file_tree.h"
 #include "resource/types/volume/settings.h"
 #include "tools/admin/admin.h"
 #include "tools/admin/change/named_files.h"
 #include "tools/admin/change/prediction.h"
 #include "tools/admin/channel.h"
 #include "tools/admin/config_files.h"
+#include "tools/admin/copy/listed_path.h"
 #include "tools/admin/copy/projects.h"
-#include "tools/admin/copy/receive.h"
 #include "tools/admin/copy/record.h"
+#include "tools/admin/copy/units.h"
 #include "tools/admin/file_access.h"
 #include "tools/admin/install.h"
+#include "tools/transfer/stage.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -35,10 +38,11 @@ struct server {
         /* the configuration version that the request "prepare" has written to disk, but that is not committed
          * yet; or NULL */
         json_t *prepared;
-        json_t *pending_files;   /* what the request "files" has written (named_files.h) */
-        json_t *staged_paths;    /* what the request "stage-path" has prepared (copy/receive.h) */
-        int image_upload;        /* the connection through which an image is being loaded, or -1 */
-        bool is_copy_incomplete; /* "commit-paths" has failed, and could not be undone */
+        json_t *pending_files;         /* what the request "files" has written (named_files.h) */
+        json_t *tree;                  /* the result of the last "read-path" */
+        struct file_transfer transfer; /* what the request "stage-path" has prepared */
+        int image_upload;              /* the connection through which an image is being loaded, or -1 */
+        bool is_copy_incomplete;       /* "commit-paths" has failed, and could not be undone */
 };
 
 /* --- queries --- */
@@ -248,20 +252,53 @@ static json_t *handle_leave_request(struct server *s, const json_t *request,
 
 /* --- haven copy --- */
 
-/* A coordinator that does not send `attributes` would take them for differences. */
+static_assert(ADMIN_ERROR_SIZE == FILE_TRANSFER_ERROR_SIZE);
+
+/* Every copy begins with this request. Release 0.6.0 does not send `streams`, and has the contents in its trees. */
 static json_t *handle_read_path_request(struct server *s, const json_t *request,
                                         char why[static ADMIN_ERROR_SIZE])
 {
         const char *path = json_get_string(request, "path");
-        json_t *tree = copy_read_listed_path(s->options, path, why);
 
-        if (!json_get_bool(request, "attributes")) {
-                json_decref(file_tree_take_member(tree, "capability"));
-                json_decref(file_tree_take_member(tree, "labels"));
+        if (!json_get_bool(request, "streams")) {
+                admin_fail(
+                        why,
+                        "its release of haven is newer, and copies files in another way; nothing was changed; upgrade all nodes first");
+                return NULL;
         }
-        return json_pack("{s:o, s:o, s:o}", "tree", tree, "parents",
+        json_decref(s->tree);
+        s->tree = copy_read_listed_path(s->options, path, why);
+        if (!s->tree)
+                return NULL;
+        return json_pack("{s:O, s:o, s:o, s:b}", "tree", s->tree, "parents",
                          file_access_describe_existing_parents(path), "deleted",
-                         copy_record_find_deleted(s->options->state_dir, path, tree));
+                         copy_record_find_deleted(s->options->state_dir, path, s->tree), "streams", true);
+}
+
+static int append_bytes(const void *bytes, size_t n, void *end)
+{
+        *(char **)end = mempcpy(*(char **)end, bytes, n);
+        return 0;
+}
+
+static json_t *handle_read_file_request(struct server *s, const json_t *request,
+                                        char why[static ADMIN_ERROR_SIZE])
+{
+        const char *path = json_get_string(request, "path");
+        const json_t *entry = json_object_get(s->tree, path);
+        json_int_t size = json_get_integer_or(entry, "size", -1);
+
+        if (size < 0 || size > FILE_TREE_SMALL_BYTES) {
+                admin_fail(why, "%s is not a small file of the path that was last read", path);
+                return NULL;
+        }
+        auto_free char *data = malloc((size_t)size + 1);
+        int error = data ? file_tree_read_content(path, entry, append_bytes, &(char *){data}) : -ENOMEM;
+        if (error) {
+                admin_fail(why, "cannot read %s: %s", path, file_tree_error_text(error));
+                return NULL;
+        }
+        return json_pack("{s:o}", "data", file_tree_encode(data, (size_t)size));
 }
 
 static json_t *handle_record_path_request(struct server *s, const json_t *request,
@@ -281,34 +318,67 @@ static json_t *handle_stage_path_request(struct server *s, const json_t *request
 {
         const char *path = json_get_string(request, "path");
         json_auto_t *old = copy_read_listed_path(s->options, path, why);
-        json_t *tree = json_object_get(request, "tree");
+        json_t *tree = json_object_get(request, "tree"), *wanted = NULL;
 
-        if (old && (json_get_bool(request, "attributes") || copy_keep_attributes(tree, old, why)) &&
-            copy_create_parents(path, json_object_get(request, "parents"), why) &&
-            copy_stage(s->staged_paths, path, old, tree, why))
+        if (old && !file_tree_fits(tree, FILE_TREE_BYTES_MAX))
+                admin_fail(why, "%s would exceed the limit of 1 GiB or 10,000 entries; list smaller paths",
+                           path);
+        else if (old && copy_create_parents(path, json_object_get(request, "parents"), why))
+                wanted = file_transfer_stage(&s->transfer, path, old, tree, why);
+        if (wanted)
+                return json_pack("{s:o}", "wanted", wanted);
+        file_transfer_discard(&s->transfer);
+        return NULL;
+}
+
+static json_t *handle_stage_data_request(struct server *s, const json_t *request,
+                                         char why[static ADMIN_ERROR_SIZE])
+{
+        size_t size = 0;
+        auto_free char *data = file_tree_decode(json_object_get(request, "data"), &size);
+
+        if (!data)
+                admin_fail(why, "the received content is malformed");
+        else if (file_transfer_write(&s->transfer, data, size, why))
                 return json_object();
-        copy_discard(s->staged_paths);
+        file_transfer_discard(&s->transfer);
         return NULL;
 }
 
 static json_t *handle_save_paths_request(struct server *s, const json_t *request,
                                          char why[static ADMIN_ERROR_SIZE])
 {
-        return json_pack("{s:o}", "saved", copy_save_replaced(s->staged_paths, s->options->state_dir, why));
+        char saved[PATH_MAX + 1];
+
+        if (!file_transfer_save_replaced(&s->transfer, PATH_FORMAT("%s/replaced", s->options->state_dir),
+                                         saved, why))
+                return NULL;
+        return json_pack("{s:o}", "saved", admin_sanitize_text(saved));
 }
 
-/* With `undoable`, the coordinator continues with "undo-paths" or "keep-paths". */
+static bool undo_copy(struct server *s, char why[static ADMIN_ERROR_SIZE])
+{
+        bool reloads = file_transfer_has_changed(&s->transfer, copy_is_unit_path),
+             good = file_transfer_undo(&s->transfer, why);
+        char ignored[ADMIN_ERROR_SIZE];
+
+        if (reloads)
+                (void)copy_reload_units(ignored);
+        file_transfer_discard(&s->transfer);
+        return good;
+}
+
+/* The coordinator continues with "undo-paths" or "keep-paths". */
 static json_t *handle_commit_paths_request(struct server *s, const json_t *request,
                                            char why[static ADMIN_ERROR_SIZE])
 {
-        bool good = copy_commit(s->staged_paths, why);
+        bool good = file_transfer_commit(&s->transfer, why) &&
+                    (!file_transfer_has_changed(&s->transfer, copy_is_unit_path) || copy_reload_units(why));
         char failure[ADMIN_ERROR_SIZE];
 
-        s->is_copy_incomplete = !good && !copy_undo(s->staged_paths, failure);
+        s->is_copy_incomplete = !good && !undo_copy(s, failure);
         if (s->is_copy_incomplete)
                 admin_fail(why, "%s; %s", why, failure);
-        if (!good || !json_get_bool(request, "undoable"))
-                copy_discard(s->staged_paths);
         return good ? json_object() : NULL;
 }
 
@@ -316,16 +386,15 @@ static json_t *handle_undo_paths_request(struct server *s, const json_t *request
                                          char why[static ADMIN_ERROR_SIZE])
 {
         bool good = s->is_copy_incomplete ? admin_fail(why, "not all files could be restored")
-                                          : copy_undo(s->staged_paths, why);
+                                          : undo_copy(s, why);
 
-        copy_discard(s->staged_paths);
         return good ? json_object() : NULL;
 }
 
 static json_t *handle_keep_paths_request(struct server *s, const json_t *request,
                                          char why[static ADMIN_ERROR_SIZE])
 {
-        copy_discard(s->staged_paths);
+        file_transfer_discard(&s->transfer);
         (void)admin_request_daemon_operation(s->options->run_dir, "recheck", why);
         return json_object();
 }
@@ -356,7 +425,9 @@ static const struct operation {
         {"files", true, handle_files_request},
         {"keep-files", true, handle_keep_files_request},
         {"read-path", false, handle_read_path_request},
+        {"read-file", false, handle_read_file_request},
         {"stage-path", true, handle_stage_path_request},
+        {"stage-data", true, handle_stage_data_request},
         {"save-paths", true, handle_save_paths_request},
         {"commit-paths", true, handle_commit_paths_request},
         {"undo-paths", true, handle_undo_paths_request},
@@ -396,7 +467,6 @@ int admin_serve_main(const struct daemon_options *o)
                 return 1;
         }
         s.pending_files = json_array();
-        s.staged_paths = json_array();
         for (json_t *request; (request = admin_channel_receive(channel)); json_decref(request)) {
                 json_auto_t *response = dispatch_request(&s, request);
                 admin_channel_send(channel, response);
@@ -405,8 +475,8 @@ int admin_serve_main(const struct daemon_options *o)
         discard_staged_version(&s);
         named_files_discard(s.pending_files);
         json_decref(s.pending_files);
-        copy_discard(s.staged_paths);
-        json_decref(s.staged_paths);
+        file_transfer_discard(&s.transfer);
+        json_decref(s.tree);
         channel_close(channel);
         cleanup_close(&s.lock_fd);
         cleanup_close(&s.hold_fd);

@@ -13,7 +13,7 @@ helpers += {'haven-join': {
   'link_with': sandbox_lib,
 }}
 
-join_file_sources = files('join/files.c', 'join/receive_files.c', 'tools.c')
+join_file_sources = files('join/files.c', 'tools.c')
 
 haven_sources = join_file_sources + files(
   'arguments.c', 'command_table.c', 'completion.c', 'connection.c', 'failure_simulation.c', 'goal.c', 'json_result.c', 'lvs_format.c',
@@ -36,7 +36,7 @@ setup_sources = files(
 commands += {'haven': {
   'sources': [haven_sources, setup_sources, revision_h],
   'c_args': release,
-  'dependencies': [agent, base, cluster, compose, config, data_configure, heartbeat, view, file_tree, firewall, disk_area, mirror_ipc, pill,
+  'dependencies': [agent, base, cluster, compose, config, data_configure, heartbeat, view, transfer, firewall, disk_area, mirror_ipc, pill,
                    join, state,
                    monitor, director, import_dep, libhaven_dep],
 }}

@@ -106,15 +106,12 @@ def test_administration_requests_get_their_responses(cluster):
     c = scenes.administered_pair(cluster)
     c.haven("standby", "--wait", "beta")
     beta = c.machine("beta")
-    for sample in ("4301bd2a/admin-copy.txt", "4301bd2a/admin-apply.txt"):
-        with administration_of_beta(c) as client:
-            messages = [data for _, data in recordings.load(sample)]
-            for request, response in zip(messages[::2], messages[1::2]):
-                actual = client.ask(request)
-                assert "error" not in actual, request
-                assert_included(json.loads(response), actual)
-    listing = beta.run("sh", "-ec", "cd /mnt/app; stat -c '%N %a' *; cat link $0/replaced/*/mnt/app/stray", c["beta"].state_dir)
-    assert listing.stdout == "'conf.d' 755\n'link' -> 'main.conf' 777\n'main.conf' 640\nworkers 4\nstray\n"
+    with administration_of_beta(c) as client:
+        messages = [data for _, data in recordings.load("4301bd2a/admin-apply.txt")]
+        for request, response in zip(messages[::2], messages[1::2]):
+            actual = client.ask(request)
+            assert "error" not in actual, request
+            assert_included(json.loads(response), actual)
     assert "failback = auto" in beta.run("cat", "/mnt/haven.conf").stdout
 
 
@@ -140,7 +137,7 @@ def replay_session(c, session):
 
 
 def test_a_copy_is_undone_or_kept_as_requested(cluster):
-    key, (undone, kept) = load_sessions("55e97e63/admin-undo.txt")
+    key, (undone, kept) = load_sessions("next/admin-undo.txt")
     c = scenes.administered_pair(cluster, key)
     c.haven("standby", "--wait", "beta")
     beta = c.machine("beta")
@@ -150,6 +147,18 @@ def test_a_copy_is_undone_or_kept_as_requested(cluster):
     replay_session(c, kept)
     assert beta.run("sh", "-ec", "cd /mnt/app; ls -A; getcap *.conf").stdout.split() == [
         "conf.d", "link", "main.conf", "main.conf", "cap_net_bind_service=ep"]
+    listing = beta.run("sh", "-ec", "cd /mnt/app; stat -c '%N %a' *; cat link $0/replaced/*/mnt/app/stray", c["beta"].state_dir)
+    assert listing.stdout == "'conf.d' 755\n'link' -> 'main.conf' 777\n'main.conf' 640\nworkers 4\nstray\nstray\n"
+
+
+def test_copies_with_embedded_content_are_refused(cluster):
+    c = scenes.administered_pair(cluster)
+    for sample in "4301bd2a/admin-copy.txt", "55e97e63/admin-undo.txt":
+        with administration_of_beta(c) as client:
+            for request in (data for label, data in recordings.load(sample) if label == "request"):
+                error = client.ask(request).get("error", "")
+                assert {"read-path": "upgrade all nodes", "stage-path": "malformed"}.get(json.loads(request)["op"], "") in error
+    assert c.machine("beta").run("ls", "-A", "/mnt/app").stdout == "stray\n"
 
 
 def test_copied_names_are_recorded(cluster):
@@ -159,7 +168,7 @@ def test_copied_names_are_recorded(cluster):
     with administration_of_beta(c) as client:
         for partial, deleted in (b"true", {"/mnt/app/gone": True}), (b"false", {}):
             assert client.ask(b'{"op":"record-path","path":"/mnt/app","partial":%s}' % partial) == {}
-            assert client.ask(b'{"op":"read-path","path":"/mnt/app"}')["deleted"] == deleted
+            assert client.ask(b'{"op":"read-path","path":"/mnt/app","streams":true}')["deleted"] == deleted
     assert record.read_text() == '{"/mnt/app":true,"/mnt/app/stray":true,"/mnt/other":true}'
 
 

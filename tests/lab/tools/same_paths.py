@@ -1,5 +1,6 @@
 """A cluster whose group has the setting `same`."""
 import os
+import struct
 
 import pytest
 
@@ -11,6 +12,12 @@ printf '\\0\\377' >binary; ln -s conf.d/a link; ln -s /nowhere dangling; chmod 6
 chown -h 4321:4322 link; chmod 2750 conf.d; chown daemon conf.d; echo job >../job
 """
 DESCRIBE = "find app job -printf '%p %y %m %u %g %l\\n' | sort; find app job -type f | sort | xargs sha256sum"
+
+
+def acl(uid, gid):
+    """Returns "u::rw,u:UID:r,g::-,g:GID:r,m::r,o::-" as setfattr takes it and `getfattr -e hex` prints it."""
+    entries = (1, 6, -1), (2, 4, uid), (4, 0, -1), (8, 4, gid), (16, 4, -1), (32, 0, -1)
+    return "0x02000000" + b"".join(struct.pack("<HHi", *entry) for entry in entries).hex()
 
 
 class Site:

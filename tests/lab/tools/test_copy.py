@@ -3,7 +3,7 @@ import json
 import re
 
 from lab import health
-from same_paths import DESCRIBE, Site, needs_earlier
+from same_paths import DESCRIBE, FILES, Site, acl, needs_earlier
 
 PROGRAM = "cp /usr/bin/true app/server; setcap cap_net_bind_service=ep app/server"
 LABEL = "system_u:object_r:httpd_config_t:s0"
@@ -115,7 +115,7 @@ def test_a_failure_on_one_node_changes_no_node(cluster):
 def test_unsuitable_files_are_refused(cluster):
     s = Site(cluster, settings='everywhere = yes  process idle { command = "/usr/bin/sleep infinity" }')
     assert "not listed" in s.copy("--yes", "/mnt", status=1)
-    for make, error in [("truncate -s 17M bad", "exceeds the limit"), ("mkdir bad; cd bad; seq 10000 | xargs touch", "exceeds the limit"),
+    for make, error in [("truncate -s 1025M bad", "exceeds the limit"), ("mkdir bad; cd bad; seq 10000 | xargs touch", "exceeds the limit"),
                         ("mkfifo bad", "is not a file"), ("mkdir bad; touch \"bad/$(printf 'a\\033')\"", "rename the file")]:
         s.sh("alpha", "cd app; " + make)
         assert error in s.copy("--yes", status=1)
@@ -215,6 +215,46 @@ def test_a_file_of_an_unnamed_owner_is_not_given_to_an_account(cluster):
     assert s.sh("beta", "find . -user guest") == ""
 
 
+def test_a_large_file_is_compared_and_copied(cluster):
+    s = Site(cluster)
+    s.sh("alpha", "head -c 20M /dev/urandom >app/large")
+    s.copy("--yes")
+    assert s.equal()
+    health.wait_cleared(s.c, "same-path-differs")
+    s.sh("beta", "echo changed | dd of=app/large bs=1M seek=19 conv=notrunc")
+    health.wait_cause(s.c, "same-path-differs", "differs between", node="beta")
+    assert "beta: change the content of /mnt/app/large" in s.copy("--dry-run")
+
+
+def test_access_control_lists_are_translated_by_name(cluster):
+    def add_account(node, kind, line):
+        s.sh(node, "(cat /etc/{0}; echo {1}) >{0}; mount --bind {0} /etc/{0}".format(kind, line))
+
+    s = Site(cluster)
+    lists = "getfattr -e hex -n system.posix_acl_access app/key app/empty; getfattr -e hex -n system.posix_acl_default app"
+    add_account("alpha", "passwd", "vault:x:4555:1::/:/bin/sh")
+    add_account("alpha", "group", "audit:x:4556:")
+    add_account("beta", "group", "audit:x:4666:")
+    s.sh("alpha", "setfattr -n system.posix_acl_access -v {0} app/key app/empty; setfattr -n system.posix_acl_default -v {0} app".format(
+        acl(4555, 4556)))
+    assert "names user:vault, which does not exist here" in s.copy("--yes", status=1)
+    assert s.sh("beta", "ls") == "group\nlost+found\n"
+    add_account("beta", "passwd", "vault:x:4665:1::/:/bin/sh")
+    s.copy("--yes")
+    assert s.equal() and s.sh("beta", lists).count(acl(4665, 4666)) == 3
+    health.wait_cleared(s.c, "same-path-differs")
+
+    # A list is removed, and a new file does not inherit one.
+    s.sh("alpha", "echo new >app/new; setfattr -x system.posix_acl_access app/new app/key app/empty")
+    result = json.loads(s.copy("--yes", "--json"))
+    assert [d["change"] for d in result["differences"]] == ["acl", "acl", "create"]
+    assert s.equal() and s.sh("beta", "getfattr -R -h -m posix_acl_access app") == ""
+    assert acl(4665, 4666) in s.sh("beta", "getfattr -e hex -n system.posix_acl_access %s/mnt/app/key" % result["saved"]["beta"])
+
+    s.sh("alpha", "setfattr -n system.posix_acl_access -v %s app/key" % acl(4665, 4556))
+    assert "has uid:4665, which has no name on the sending node" in s.copy("--yes", status=1)
+
+
 def test_a_path_that_two_nodes_use_can_be_copied_from_either(cluster):
     s = Site(cluster, extra="group mail { nodes = {beta, alpha}  same = {/mnt/job}  address 10.77.0.112/24 { } }\n")
     s.c.wait_group("web", "alpha")
@@ -226,30 +266,18 @@ def test_a_path_that_two_nodes_use_can_be_copied_from_either(cluster):
 
 
 @needs_earlier
-def test_copies_to_and_from_an_earlier_release(cluster):
+def test_earlier_release_is_compared_but_takes_part_in_no_copy(cluster):
     s = Site(cluster, earlier="beta")
-    s.sh("alpha", "cp /usr/bin/true app/server")
-    s.copy("--yes")
+    s.sh("beta", FILES)
     for node in "alpha", "beta":
         s.sh(node, PROGRAM)
-        assert "equal on all nodes" in s.copy("--dry-run", node=node)
     health.wait_healthy(s.c)
-
-    before = s.sh("beta", DESCRIBE)
-    s.sh("beta", "chattr +i job")
-    s.sh("alpha", CHANGES)
-    assert "nothing was changed" in s.copy("--yes", status=1)
-    assert s.sh("beta", DESCRIBE) == before
-    s.sh("beta", "chattr -i job")
-    s.copy("--yes")
-    assert s.equal()
-
-    s.sh("beta", "echo newer >job")
-    s.copy("--yes", "--force", node="beta")
-    assert s.equal()
-    s.sh("alpha", "echo >>app/server; setcap cap_net_bind_service=ep app/server")
-    s.copy("--yes")
-    assert s.equal()
-    assert s.sh("alpha", "getcap app/server") == s.sh("beta", "getcap app/server") != ""
     s.haven("move", "web", "beta")
     s.haven("move", "web", "alpha")
+
+    s.sh("alpha", CHANGES)
+    health.wait_problem(s.c, "same-path-differs", node="beta", object="path /mnt/app")
+    before = [s.sh(node, DESCRIBE) for node in ("alpha", "beta")]
+    for node in "alpha", "beta":
+        assert "nothing was changed; upgrade all nodes first" in s.copy("--yes", "--force", node=node, status=1)
+    assert [s.sh(node, DESCRIBE) for node in ("alpha", "beta")] == before

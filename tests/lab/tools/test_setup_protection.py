@@ -9,6 +9,7 @@ import data_mariadb
 import mariadb_package
 from invitations import CONFIG, LINE, Invitation
 from lab import wait_for
+from same_paths import acl
 
 PLAN = """cluster lab { }
 node alpha { address = {10.77.0.1} }
@@ -58,6 +59,25 @@ def test_password_is_private_during_the_setup(servers):
     for node in c.nodes.values():
         assert "only for root" in node.sh("cat " + CONFIG).stdout
         assert node.sh("setpriv --reuid nobody --clear-groups cat " + CONFIG, check=False).returncode == 1
+
+
+def test_join_translates_access_control_lists(servers):
+    c = prepare(servers, ADDRESS + "  same = {/etc/app}")
+    c["alpha"].sh("""useradd -u 4555 -U vault; mkdir -p /etc/app/keys; cd /etc/app; echo new >conf; echo secret >keys/key
+        setfattr -n system.posix_acl_access -v {0} keys keys/key; setfattr -n system.posix_acl_default -v {0} keys""".format(
+        acl(4555, 4555)))
+    c["beta"].sh("useradd -u 4555 -U guest; mkdir -p /etc/app/stays; cd /etc/app; echo old >conf; echo surplus >stays/file")
+    join = begin_setup(c)[1] + " --yes"
+    refused = c["beta"].sh(join, check=False)
+    assert refused.returncode == 1 and ":vault, which does not exist here" in refused.stdout + refused.stderr
+    assert c["beta"].sh("cd /etc/app; ls -A; cat conf").stdout == "conf\nstays\nold\n"
+
+    c["beta"].sh("useradd -u 4665 -U vault; " + join)
+    assert c["beta"].sh("getfattr -R -d -e hex -m posix_acl /etc/app").stdout.count(acl(4665, 4665)) == 3
+    assert c["beta"].sh("cd /etc/app; ls -A . stays; cat conf keys/key").stdout.split() == [
+        ".:", "conf", "keys", "stays", "stays:", "new", "secret"]
+    saved = c["beta"].sh("cd /var/backups/haven-join; stat -c %a .; cat */etc/app/conf */etc/app/stays/file")
+    assert saved.stdout == "700\nold\nsurplus\n"
 
 
 def test_interrupted_join_does_not_renew_the_token(servers):

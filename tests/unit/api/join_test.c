@@ -229,6 +229,12 @@ static void bundle_with_needs_matches_its_sample(void **state)
         assert_int_equal(n, size);
         assert_memory_equal(bytes, sample, n);
         free(bytes);
+        assert_true(bundle.has_former_version);
+        bundle.has_former_version = false;
+        bytes = join_bundle_encode(&bundle, &n);
+        assert_true(n == size && bytes[0] == 3 && memcmp(bytes + 1, sample + 1, n - 1) == 0);
+        assert_true(join_bundle_decode(bytes, n, &bundle) == 0 && !bundle.has_former_version);
+        free(bytes);
         assert_int_equal(join_bundle_decode((const uint8_t *)sample, size - needs_size - 4, &bundle), 0);
         assert_int_equal(bundle.needs_size, 0);
 }

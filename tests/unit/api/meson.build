@@ -11,7 +11,7 @@ test('api-server', executable('api-server-test', 'server_test.c', link_with: sit
 test('api-reference', pytest, args: ['-q', '-p', 'no:cacheprovider', files('reference_test.py')])
 test('cli-join', executable('cli-join-test', 'join_test.c', dependencies: [join, cmocka]))
 test('cli-join-files', executable('cli-join-files-test', 'join_files_test.c', join_file_sources,
-                                  dependencies: [join, child_blocking, file_tree, cmocka]))
+                                  dependencies: [join, child_blocking, transfer, cmocka]))
 rules = executable('haven-rules', 'rules.c', dependencies: [firewall])
 test('cli-firewall', pytest, args: ['-q', '-p', 'no:cacheprovider', files('firewall_test.py')], depends: rules,
      env: {'HAVEN_RULES': rules.full_path(), 'HAVEN_GOLDEN': meson.current_source_dir() / 'golden'})

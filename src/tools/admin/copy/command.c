@@ -7,11 +7,11 @@
 #include "base/system/memory_file.h"
 #include "base/text.h"
 #include "config/same.h"
-#include "monitor/inspect/file_tree.h"
 #include "tools/admin/copy/plan.h"
 #include "tools/admin/copy/projects.h"
 #include "tools/admin/copy/units.h"
 #include "tools/admin/session.h"
+#include "tools/transfer/send.h"
 
 #include <sodium.h>
 #include <string.h>
@@ -20,15 +20,13 @@
 struct copy {
         struct admin_session *session;
         const json_t *args;
-        json_t *trees;       /* {PATH: this node's response to "read-path"} */
-        json_t *implied;     /* {PATH: group} of the files of compose projects */
-        json_t *images;      /* the images of those projects; see copy_read_projects() */
-        json_t *transfers;   /* [{node, image}] */
-        json_t *differences; /* [{node, path, change}] */
-        json_t *saved;       /* {NODE: the directory with its replaced files} */
-        json_t *outdated
-                [NODES_MAX]; /* {PATH: {old, new}}: the trees of the listed paths that differ on the node */
-        bool is_earlier_release[NODES_MAX];
+        json_t *trees;                 /* {PATH: this node's response to "read-path"} */
+        json_t *implied;               /* {PATH: group} of the files of compose projects */
+        json_t *images;                /* the images of those projects; see copy_read_projects() */
+        json_t *transfers;             /* [{node, image}] */
+        json_t *differences;           /* [{node, path, change}] */
+        json_t *saved;                 /* {NODE: the directory with its replaced files} */
+        json_t *outdated[NODES_MAX];   /* {PATH: new tree} of the listed paths that differ on the node */
         crypto_generichash_state seen; /* of all trees that were compared */
         bool prints, prints_contents, changes_units;
         char unfinished[ADMIN_ERROR_SIZE]; /* what is left to do after a successful copy */
@@ -100,17 +98,24 @@ static bool select_paths(struct copy *c, char why[static ADMIN_ERROR_SIZE])
                        "no group of this node has the setting 'same'; add a line such as same = {/etc/nginx}");
 }
 
-static int create_content_file(const json_t *entry)
+/* Returns a memory file with the content of a file in the node's last tree, or -1. */
+static int fetch_content(struct copy *c, int node, const char *path)
 {
+        char ignored[ADMIN_ERROR_SIZE];
+        const json_t *response = admin_session_request(
+                c->session, node, json_pack("{s:s, s:s}", "op", "read-file", "path", path), ignored);
         size_t size = 0;
-        auto_free char *data = file_tree_decode(entry, &size);
+        auto_free char *data = response ? file_tree_decode(json_object_get(response, "data"), &size) : NULL;
 
-        return memory_file_create("content", data, size);
+        return data ? memory_file_create("content", data, size) : -1;
 }
 
-static void print_content_difference(const json_t *own, const json_t *other)
+static void print_content_difference(struct copy *c, int node, const char *path)
 {
-        auto_close int old = create_content_file(other), fresh = create_content_file(own);
+        auto_close int old = fetch_content(c, node, path), fresh = fetch_content(c, c->session->self, path);
+
+        if (old < 0 || fresh < 0)
+                return;
         char *argv[] = {"/usr/bin/diff",
                         "-U1",
                         "--label=there",
@@ -131,9 +136,10 @@ static void print_content_difference(const json_t *own, const json_t *other)
 
 static const char *name_change(const json_t *own, const json_t *other)
 {
-        static const char *const members[][2] = {{"type", "type"},  {"data", "content"},
-                                                 {"user", "owner"}, {"group", "owner"},
-                                                 {"mode", "mode"},  {"capability", "capabilities"}};
+        static const char *const members[][2] = {
+                {"type", "type"},       {"digest", "content"}, {"data", "content"},
+                {"user", "owner"},      {"group", "owner"},    {"acl", "acl"},
+                {"default_acl", "acl"}, {"mode", "mode"},      {"capability", "capabilities"}};
 
         for (size_t i = 0; own && other && i < ARRAY_SIZE(members); i++)
                 if ((json_object_get(own, members[i][0]) || json_object_get(other, members[i][0])) &&
@@ -143,7 +149,7 @@ static const char *name_change(const json_t *own, const json_t *other)
 }
 
 /* `own` is the entry that the node gets. */
-static void add_difference(struct copy *c, const struct copy_side *from, const struct copy_side *to,
+static void add_difference(struct copy *c, int node, const struct copy_side *from, const struct copy_side *to,
                            const char *path, const json_t *own)
 {
         const json_t *other = json_object_get(to->tree, path);
@@ -157,15 +163,23 @@ static void add_difference(struct copy *c, const struct copy_side *from, const s
                        own && other ? " of" : "", path);
         if (c->prints_contents && strcmp(change, "content") == 0 && json_has_string(own, "type", "file") &&
             copy_is_public(from, path) && copy_is_public(to, path))
-                print_content_difference(own, other);
+                print_content_difference(c, node, path);
 }
 
-/* Returns the node's response, which is valid until the next request to that node. */
+/* Returns the node's response. */
 static json_t *fetch_tree(struct copy *c, int node, const char *path, char why[static ADMIN_ERROR_SIZE])
 {
         json_t *response = admin_session_request(
                 c->session, node,
-                json_pack("{s:s, s:s, s:b}", "op", "read-path", "path", path, "attributes", true), why);
+                json_pack("{s:s, s:s, s:b}", "op", "read-path", "path", path, "streams", true), why);
+
+        if (response && !json_get_bool(response, "streams")) {
+                admin_fail(
+                        why,
+                        "node %s: its release of haven is older, and copies files in another way; nothing was changed; upgrade all nodes first",
+                        c->session->node[node].name);
+                return NULL;
+        }
         json_t *tree = json_object_get(response, "tree");
         auto_free char *text = file_tree_is_valid(tree, path) ? json_dumps(tree, JSON_COMPACT) : NULL;
 
@@ -174,7 +188,7 @@ static json_t *fetch_tree(struct copy *c, int node, const char *path, char why[s
         else if (response)
                 admin_fail(why, "node %s: the files received for %s are malformed",
                            c->session->node[node].name, path);
-        return text ? response : NULL;
+        return text ? json_incref(response) : NULL;
 }
 
 static struct copy_side get_side(const struct copy *c, int node, const json_t *response)
@@ -224,8 +238,9 @@ static void keep_foreign_files(struct copy *c, const struct copy_side *to, const
 
 static bool compare_with_node(struct copy *c, int node, const char *path, char why[static ADMIN_ERROR_SIZE])
 {
+        json_auto_t *response = fetch_tree(c, node, path, why);
         const struct copy_side from = get_side(c, c->session->self, json_object_get(c->trees, path)),
-                               to = get_side(c, node, fetch_tree(c, node, path, why));
+                               to = get_side(c, node, response);
         const char *name;
         json_t *entry;
 
@@ -236,12 +251,12 @@ static bool compare_with_node(struct copy *c, int node, const char *path, char w
         json_object_foreach(tree, name, entry)
         {
                 if (!json_equal(entry, json_object_get(to.tree, name)))
-                        add_difference(c, &from, &to, name, entry);
+                        add_difference(c, node, &from, &to, name, entry);
         }
         json_object_foreach(to.tree, name, entry)
         {
                 if (!json_object_get(tree, name))
-                        add_difference(c, &from, &to, name, NULL);
+                        add_difference(c, node, &from, &to, name, NULL);
         }
         const char *conflict = copy_find_type_conflict(from.tree, tree);
         if (conflict)
@@ -254,8 +269,7 @@ static bool compare_with_node(struct copy *c, int node, const char *path, char w
         if (c->prints_contents && copy_find_missing(to.tree, tree))
                 printf("%s may have the only copy of the files to remove; to keep them, first run 'haven copy --if-missing %s' on %s\n",
                        to.node, path, to.node);
-        c->is_earlier_release[node] = !to.parents;
-        json_object_set_new(c->outdated[node], path, json_pack("{s:O, s:O}", "old", to.tree, "new", tree));
+        json_object_set(c->outdated[node], path, tree);
         return json_get_bool(c->args, "dry_run") ||
                (check_replaceable(c, node, path, to.tree, why) && copy_plan_check(&from, &to, tree, why));
 }
@@ -268,7 +282,7 @@ static bool compare_all(struct copy *c, char why[static ADMIN_ERROR_SIZE])
 
         json_object_foreach(c->trees, path, unused)
         {
-                if (json_object_set(c->trees, path, fetch_tree(c, s->self, path, why)) != 0)
+                if (json_object_set_new(c->trees, path, fetch_tree(c, s->self, path, why)) != 0)
                         return false;
                 for (int i = 0; i < s->count; i++) {
                         if (i == s->self || !is_shared_with(c, i, path, false))
@@ -349,24 +363,42 @@ static void send_images(struct copy *c)
 static json_t *send_operation(struct copy *c, int node, const char *operation,
                               char why[static ADMIN_ERROR_SIZE])
 {
-        return admin_session_request(c->session, node,
-                                     json_pack("{s:s, s:b}", "op", operation, "undoable", true), why);
+        return admin_session_request(c->session, node, json_pack("{s:s}", "op", operation), why);
 }
 
-/* Stages the "old" or "new" trees. Returns the response to "save-paths". */
-static json_t *stage_on_node(struct copy *c, int node, const char *version, char why[static ADMIN_ERROR_SIZE])
-{
-        const char *path;
-        json_t *trees;
+struct destination {
+        struct admin_session *session;
+        int node;
+        char *why;
+};
 
-        json_object_foreach(c->outdated[node], path, trees)
+static bool send_piece(const void *bytes, size_t n, void *user)
+{
+        const struct destination *to = user;
+
+        return admin_session_request(
+                to->session, to->node,
+                json_pack("{s:s, s:o}", "op", "stage-data", "data", file_tree_encode(bytes, n)), to->why);
+}
+
+/* Returns the response to "save-paths". */
+static json_t *stage_on_node(struct copy *c, int node, char why[static ADMIN_ERROR_SIZE])
+{
+        struct destination to = {.session = c->session, .node = node, .why = why};
+        const char *path;
+        json_t *tree;
+
+        json_object_foreach(c->outdated[node], path, tree)
         {
-                json_t *request = json_pack("{s:s, s:s, s:O, s:b}", "op", "stage-path", "path", path, "tree",
-                                            json_object_get(trees, version), "attributes", true);
+                const json_t *own = json_object_get(c->trees, path);
+                json_t *request =
+                        json_pack("{s:s, s:s, s:O}", "op", "stage-path", "path", path, "tree", tree);
                 if (json_object_get(c->implied, path))
-                        json_object_set(request, "parents",
-                                        json_object_get(json_object_get(c->trees, path), "parents"));
-                if (!admin_session_request(c->session, node, request, why))
+                        json_object_set(request, "parents", json_object_get(own, "parents"));
+                json_auto_t *response = json_incref(admin_session_request(c->session, node, request, why));
+                if (!response ||
+                    !file_transfer_send(json_object_get(own, "tree"), json_object_get(response, "wanted"),
+                                        send_piece, &to, why))
                         return NULL;
         }
         return send_operation(c, node, "save-paths", why);
@@ -382,11 +414,7 @@ static bool undo_on_nodes(struct copy *c, const int *nodes, int count, int commi
 
         for (int i = 0; i < count; i++) {
                 int node = nodes[i];
-                /* An earlier release gets its former files as another copy. */
-                bool good = c->is_earlier_release[node]
-                                    ? i >= committed || (stage_on_node(c, node, "old", failure) &&
-                                                         send_operation(c, node, "commit-paths", failure))
-                                    : send_operation(c, node, "undo-paths", failure) || i >= committed;
+                bool good = send_operation(c, node, "undo-paths", failure) || i >= committed;
                 const char *saved = json_get_string(c->saved, c->session->node[node].name);
                 if (!good)
                         is_undone = admin_fail(why, "%s\n%s%s%s", why, failure,
@@ -407,7 +435,7 @@ static bool replace_on_nodes(struct copy *c, char why[static ADMIN_ERROR_SIZE])
                         continue;
                 nodes[count++] = i;
                 if (json_object_set(c->saved, s->node[i].name,
-                                    json_object_get(stage_on_node(c, i, "new", why), "saved")) != 0)
+                                    json_object_get(stage_on_node(c, i, why), "saved")) != 0)
                         return undo_on_nodes(c, nodes, count, 0, why);
         }
         for (int i = 0; i < count; i++)
@@ -415,13 +443,7 @@ static bool replace_on_nodes(struct copy *c, char why[static ADMIN_ERROR_SIZE])
                         return undo_on_nodes(c, nodes, count, i + 1, why);
         for (int i = 0; i < count; i++) {
                 const char *name = s->node[nodes[i]].name, *saved = json_get_string(c->saved, name);
-                if (!c->is_earlier_release[nodes[i]])
-                        (void)send_operation(c, nodes[i], "keep-paths", why);
-                else if (c->changes_units)
-                        admin_fail(
-                                c->unfinished,
-                                "%s\nnode %s: its release does not reload systemd; run 'systemctl daemon-reload' there",
-                                c->unfinished, name);
+                (void)send_operation(c, nodes[i], "keep-paths", why);
                 if (!json_get_bool(c->args, "json"))
                         printf("%s: copied%s%s\n", name, saved[0] ? "; the replaced files are in " : "",
                                saved);
@@ -432,7 +454,7 @@ static bool replace_on_nodes(struct copy *c, char why[static ADMIN_ERROR_SIZE])
         return true;
 }
 
-/* A node that cannot record its names, such as one of an earlier release, merely passes on fewer deletions. */
+/* A node that cannot record its names merely passes on fewer deletions. */
 static void record_on_nodes(struct copy *c)
 {
         struct admin_session *s = c->session;

@@ -27,12 +27,8 @@ json_t *copy_plan_tree(const struct copy_side *from, const struct copy_side *to,
                      !json_has_string(find_parent(tree, name), "type", "directory")))
                         continue;
                 json_t *fresh = json_copy(entry);
-                if (!to->parents) {
-                        json_object_del(fresh, "capability");
-                        json_object_del(fresh, "labels");
-                } else if (!json_object_get(fresh, "labels")) { /* Only the other node may use labels. */
+                if (!json_object_get(fresh, "labels")) /* Only the other node may use labels. */
                         json_object_set(fresh, "labels", json_object_get(present, "labels"));
-                }
                 /* A tree without this entry would delete the file. */
                 if (json_object_set_new(tree, name, fresh) != 0)
                         abort();
@@ -90,7 +86,14 @@ bool copy_is_public(const struct copy_side *side, const char *path)
                 if (!(json_get_integer(access, "mode") & S_IXOTH))
                         return false;
         }
-        return side->parents && is_readable(side->tree, path, S_IROTH, S_IXOTH);
+        /* An access control list can keep out single users. */
+        for (const char *end = path; *end;) {
+                end = strchrnul(end + 1, '/');
+                if (json_object_get(json_object_get(side->tree, PATH_FORMAT("%.*s", (int)(end - path), path)),
+                                    "acl"))
+                        return false;
+        }
+        return is_readable(side->tree, path, S_IROTH, S_IXOTH);
 }
 
 /* Returns a directory above the path that keeps out a user whom the directories of `to` might admit, or NULL. */
@@ -112,21 +115,6 @@ static const char *find_lost_protection(const struct copy_side *from, const stru
         return NULL;
 }
 
-/* Returns what only this release can copy safely, or NULL. */
-static const char *find_unsupported(const json_t *entry)
-{
-        json_int_t mode = json_get_integer(entry, "mode");
-
-        if (json_object_get(entry, "capability"))
-                return "file capabilities";
-        if (json_object_get(entry, "labels"))
-                return "security labels";
-        return (mode & S_ISUID && json_is_integer(json_object_get(entry, "user"))) ||
-                               (mode & S_ISGID && json_is_integer(json_object_get(entry, "group")))
-                       ? "unnamed owner"
-                       : NULL;
-}
-
 bool copy_plan_check(const struct copy_side *from, const struct copy_side *to, json_t *tree,
                      char why[static ADMIN_ERROR_SIZE])
 {
@@ -137,21 +125,9 @@ bool copy_plan_check(const struct copy_side *from, const struct copy_side *to, j
         json_object_foreach(tree, name, entry)
         {
                 bool is_changed = !json_equal(entry, json_object_get(to->tree, name));
-                const char *unsupported = is_changed && !to->parents
-                                                  ? find_unsupported(json_object_get(from->tree, name))
-                                                  : NULL;
-                if (unsupported)
-                        return admin_fail(
-                                why, "node %s: its release cannot keep the %s of %s; upgrade haven there",
-                                to->node, unsupported, name);
                 if (!directory || !is_changed || !json_has_string(entry, "type", "file") ||
                     !is_readable(tree, name, S_IRGRP | S_IROTH, S_IXGRP | S_IXOTH))
                         continue;
-                if (!to->parents)
-                        return admin_fail(
-                                why,
-                                "node %s: its release cannot show that %s protects the copied files; upgrade haven there",
-                                to->node, directory);
                 return admin_fail(
                         why,
                         "node %s: %s would not protect the copied files; run 'install -d -m %o -o %s -g %s %s' there",

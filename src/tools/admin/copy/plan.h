@@ -6,10 +6,8 @@
 /* A path of the setting `same` on one node. */
 struct copy_side {
         const char *node;
-        json_t *tree; /* see monitor/inspect/file_tree.h */
-        /* From file_access_describe_existing_parents(). NULL from an earlier release, which also neither copies
-         * security attributes nor undoes a copy. */
-        json_t *parents;
+        json_t *tree;    /* see monitor/inspect/file_tree.h */
+        json_t *parents; /* from file_access_describe_existing_parents() */
 };
 
 /* Returns the tree that `to` gets. With `only_missing`, that node keeps all its entries. */
@@ -17,7 +15,7 @@ json_t *copy_plan_tree(const struct copy_side *from, const struct copy_side *to,
 /* Adds to `tree` the entries of `to` that are not among the `deleted` names, {NAME: true}, with their directories.
  * Returns one of these entries, preferably not a directory, or NULL. */
 const char *copy_plan_keep_foreign(const struct copy_side *to, const json_t *deleted, json_t *tree);
-/* Fails if `to` cannot take the tree without dropping an attribute or exposing a file. */
+/* Fails if `to` cannot take the tree without exposing a file. */
 bool copy_plan_check(const struct copy_side *from, const struct copy_side *to, json_t *tree,
                      char why[static ADMIN_ERROR_SIZE]);
 /* Returns whether all users of the node can read the entry. */

@@ -164,7 +164,7 @@ static json_t *compare_image(const char *name, const char *id, char why[static A
 static bool load_part(int *upload, const char *name, const json_t *data, char why[static ADMIN_ERROR_SIZE])
 {
         size_t size = 0;
-        auto_free char *part = file_tree_decode_value(data, &size);
+        auto_free char *part = file_tree_decode(data, &size);
 
         if (*upload < 0)
                 *upload = docker_open_upload("POST /images/load?quiet=1", TRANSFER_TIMEOUT);

@@ -16,7 +16,8 @@
  * Either bundle can end with the needs: length u32, and the text.
  *
  * Format of a file: path string, mode u16, length u32, and the contents. */
-#define BUNDLE_VERSION         1
+#define BUNDLE_VERSION         3
+#define BUNDLE_VERSION_FORMER  1 /* The same format, but the files of the needs are sent in another way. */
 #define BUNDLE_VERSION_WITNESS 2
 #define FLAG_CLUSTER_STARTED   1
 #define FILE_HEADER_SIZE_MAX   (1 + PATH_SIZE + 2 + 4)
@@ -50,7 +51,9 @@ uint8_t *join_bundle_encode(const struct join_bundle *bundle, size_t *ret_n)
         if (!bytes)
                 return NULL;
         writer_init(&w, bytes, capacity);
-        writer_put_u8(&w, bundle->witness_port ? BUNDLE_VERSION_WITNESS : BUNDLE_VERSION);
+        writer_put_u8(&w, bundle->witness_port         ? BUNDLE_VERSION_WITNESS
+                          : bundle->has_former_version ? BUNDLE_VERSION_FORMER
+                                                       : BUNDLE_VERSION);
         writer_put_u8(&w, bundle->cluster_started ? FLAG_CLUSTER_STARTED : 0);
         writer_put_text(&w, bundle->cluster);
         writer_put_text(&w, bundle->inviter);
@@ -76,6 +79,8 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_b
 
         reader_init(&r, bytes, n);
         uint8_t version = reader_get_u8(&r);
+        bundle.has_former_version = version == BUNDLE_VERSION_FORMER;
+        bool is_for_node = version == BUNDLE_VERSION || bundle.has_former_version;
         bundle.cluster_started = reader_get_u8(&r) & FLAG_CLUSTER_STARTED;
         reader_get_text(&r, bundle.cluster, sizeof(bundle.cluster));
         reader_get_text(&r, bundle.inviter, sizeof(bundle.inviter));
@@ -84,7 +89,7 @@ int join_bundle_decode(const uint8_t *bytes, size_t n, struct join_bundle *ret_b
         bundle.file_count = reader_get_u8(&r);
         if (version == BUNDLE_VERSION_WITNESS && bundle.file_count == 0)
                 bundle.witness_port = reader_get_u16(&r);
-        if (r.failed || (!bundle.witness_port && (version != BUNDLE_VERSION || bundle.file_count == 0)) ||
+        if (r.failed || (!bundle.witness_port && (!is_for_node || bundle.file_count == 0)) ||
             bundle.file_count > CONFIG_FILES_MAX)
                 return -EBADMSG;
         for (size_t i = 0; i < bundle.file_count; i++)

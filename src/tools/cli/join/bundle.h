@@ -23,6 +23,7 @@ struct join_bundle {
         /* True if the cluster has already been started (has had a leader). The new node then skips `haven
          * init`, and waits until the other nodes accept it as a voter. */
         bool cluster_started;
+        bool has_former_version; /* The inviting node has release 0.6.0 or an earlier one. */
         uint16_t witness_port; /* Not 0 if the bundle is for a witness, which gets no configuration files. */
         struct join_file key;
         size_t file_count;

@@ -381,17 +381,6 @@ static int answer_join_request(struct invitation *invite, int fd, char *asks)
         return node;
 }
 
-/* Sends only what the needs offer. */
-static void answer_file_request(const struct invitation *invite, int fd, const char *text)
-{
-        json_auto_t *request = json_loads(text, 0, NULL), *roots = json_object();
-
-        SET_FOREACH (json_object_get(invite->needs, "roots"), root)
-                if (json_object_get(request, root))
-                        set_add(roots, root);
-        join_send_files(fd, roots, json_object_get(invite->needs, "replicated"));
-}
-
 /* --- after the new server has joined --- */
 
 /* Writes the configuration with the new node. Fails without writing if the file has changed since the
@@ -479,6 +468,7 @@ static enum cli_status wait_for_joining_node(struct invitation *invite, int fd)
 {
         enum cli_status status = CLI_FAILED;
         char duration[DURATION_TEXT_SIZE];
+        json_auto_t *sent_tree = NULL;
         struct join_message m;
         int node = -1;
 
@@ -488,7 +478,7 @@ static enum cli_status wait_for_joining_node(struct invitation *invite, int fd)
                         return cli_fail(
                                 "haven-join exited unexpectedly; the invitation is canceled; run 'haven invite' again");
                 if (m.type == JOIN_MSG_FETCH_FILES) {
-                        answer_file_request(invite, fd, (const char *)m.bytes);
+                        join_send_files(fd, invite->needs, (const char *)m.bytes, &sent_tree);
                         continue;
                 }
                 char *text = text_sanitize((char *)m.bytes);

@@ -38,12 +38,12 @@ enum join_message_type {
         JOIN_MSG_TOO_MANY_TRIES,
         /* Sent by haven-join to `haven invite` when the invitation expires. haven-join then exits. */
         JOIN_MSG_EXPIRED,
-        /* The new server can send this request before its result, if the bundle has needs (needs.h). It contains a
-         * set of roots (files.h) in JSON. The three following types are the answer. */
+        /* The new server can send this request before its result, if the bundle has needs (needs.h). It is {root} for the
+         * tree of a root (files.h) in JSON, or {wanted} for the contents of files in the last tree. The two following types
+         * are the answer. */
         JOIN_MSG_FETCH_FILES,
-        JOIN_MSG_FILE_ENTRY, /* an entry in JSON */
-        JOIN_MSG_FILE_DATA,  /* a piece of the preceding entry's file; an empty message ends the file */
-        JOIN_MSG_FILES_END,  /* "", or why the files are incomplete */
+        JOIN_MSG_FILE_DATA = 13, /* a piece of the answer */
+        JOIN_MSG_FILES_END,      /* "", or why the answer is incomplete */
         JOIN_MSG_TYPE_COUNT
 };
 

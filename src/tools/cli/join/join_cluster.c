@@ -437,6 +437,9 @@ static enum cli_status install_bundle(const struct join_message *m, int fd, cons
         if (join_bundle_decode(m->bytes, m->size, &bundle) != 0)
                 return cli_fail(
                         "cannot decode the received data; this machine might have an older version of haven than the inviting node; install the same version on both");
+        if (bundle.has_former_version)
+                return cli_fail(
+                        "the inviting node has an older version of haven than this machine; nothing was changed; install the same version on both");
         json_auto_t *needs = bundle.needs_size
                                      ? json_loadb((const char *)bundle.needs, bundle.needs_size, 0, NULL)
                                      : NULL,

@@ -20,7 +20,9 @@
 #include "tools/cli/tools.h"
 
 #include <fnmatch.h>
+#include <fts.h>
 #include <glob.h>
+#include <grp.h>
 #include <pwd.h>
 #include <stdlib.h>
 
@@ -50,11 +52,21 @@ static void add_owners(struct collector *c, const json_t *entry, bool is_fixed)
         join_add_group(c->accounts, json_get_string(entry, "group"), is_fixed);
 }
 
+static void add_owners_of_file(struct collector *c, const struct stat *st, bool is_fixed)
+{
+        const struct passwd *user = getpwuid(st->st_uid);
+        const struct group *group = getgrgid(st->st_gid);
+        json_auto_t *entry = json_pack("{s:s*, s:s*}", "user", user ? user->pw_name : NULL, "group",
+                                       group ? group->gr_name : NULL);
+
+        add_owners(c, entry, is_fixed);
+}
+
 static void add_existing_directory(struct collector *c, const char *path)
 {
-        json_auto_t *entry = join_describe_file(path);
+        json_auto_t *entry = json_object_get(c->directories, path) ? NULL : join_describe_directory(path);
 
-        if (json_has_string(entry, "type", "directory") && !json_object_get(c->directories, path)) {
+        if (entry) {
                 json_object_set(c->directories, path, entry);
                 add_owners(c, entry, false);
         }
@@ -133,64 +145,57 @@ static void add_mail_files(struct collector *c)
         add_matching_roots(c, "/etc/aliases*");
 }
 
-static bool examine_copied_file(const json_t *entry, void *user)
+/* Adds the owners of the root's files, and the targets of its links. Returns its member of `roots`, or NULL if it is missing. */
+static json_t *examine_root(struct collector *c, const char *root)
 {
-        struct collector *c = user;
+        json_auto_t *tree = join_read_root(root, c->replicated);
         char target[PATH_MAX];
 
-        add_owners(c, entry, false);
-        if (json_has_string(entry, "type", "link") && realpath(json_get_string(entry, "path"), target) &&
-            fnmatch(UNPACKAGED_PLACES, target, FNM_EXTMATCH) == 0 && !join_is_within_any(target, c->roots))
-                add_root(c, target);
-        return true;
+        SET_FOREACH (tree, path) {
+                const json_t *entry = json_object_get(tree, path);
+                add_owners(c, entry, false);
+                if (json_has_string(entry, "type", "link") && realpath(path, target) &&
+                    fnmatch(UNPACKAGED_PLACES, target, FNM_EXTMATCH) == 0 &&
+                    !join_is_within_any(target, c->roots))
+                        add_root(c, target);
+        }
+        return !tree ? json_null() : json_object_size(tree) > 0 ? join_digest_tree(tree) : NULL;
 }
 
 /* Returns the member `roots`. The loop also reaches the targets of links, which it appends. */
 static json_t *describe_roots(struct collector *c)
 {
         json_t *described = json_object();
-        char digest[JOIN_DIGEST_SIZE];
 
         SET_FOREACH (c->roots, root)
-                (void)join_walk_root(root, c->replicated, examine_copied_file, c);
-        SET_FOREACH (c->roots, root) {
-                json_auto_t *entry = join_describe_file(root);
-                if (entry && !join_is_within_any(root, c->replicated) &&
-                    !join_is_within_any(PATH_FORMAT("%.*s", (int)(strrchr(root, '/') - root), root),
-                                        c->roots))
-                        json_object_set_new(described, root,
-                                            json_string(join_digest_root(root, c->replicated, digest)));
-        }
+                json_object_set_new(described, root, examine_root(c, root));
+        SET_FOREACH (c->roots, root)
+                if (join_is_within_any(PATH_FORMAT("%.*s", (int)(strrchr(root, '/') - root), root), c->roots))
+                        json_object_del(described, root);
         return described;
 }
 
 /* --- Resources --- */
 
-struct owner_search {
-        struct collector *collector;
-        bool is_fixed;
-        int remaining;
-};
-
-static bool examine_replicated_file(const json_t *entry, void *user)
-{
-        struct owner_search *search = user;
-
-        add_owners(search->collector, entry, search->is_fixed);
-        return --search->remaining > 0;
-}
-
 static void add_replicated_path(struct collector *c, const char *path, bool is_fixed)
 {
-        struct owner_search search = {
-                .collector = c, .is_fixed = is_fixed, .remaining = OWNER_SEARCH_ENTRIES_MAX};
         char real[PATH_MAX];
 
         if (!realpath(path, real))
                 return;
         add_directory(c, path);
         set_add(c->replicated, real);
-        (void)join_walk_root(real, NULL, examine_replicated_file, &search);
+        FTS *tree = fts_open((char *[]){real, NULL}, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
+        if (!tree)
+                return;
+        int remaining = OWNER_SEARCH_ENTRIES_MAX;
+        for (const FTSENT *e; remaining > 0 && (e = fts_read(tree));) {
+                if (e->fts_info == FTS_F || e->fts_info == FTS_D || e->fts_info == FTS_SL) {
+                        add_owners_of_file(c, e->fts_statp, is_fixed);
+                        remaining--;
+                }
+        }
+        fts_close(tree);
 }
 
 static void add_resource(struct collector *c, const struct config_resource *r)
@@ -303,8 +308,9 @@ static void add_docker(struct collector *c, const struct config_resource *projec
         add_root(c, "/etc/systemd/system/docker.service.d");
         set_add(c->used, "docker.service");
         for (char *const *file = config_compose_files(project); *file; file++) {
-                json_auto_t *entry = join_describe_file(*file);
-                add_owners(c, entry, false);
+                struct stat st;
+                if (lstat(*file, &st) == 0)
+                        add_owners_of_file(c, &st, false);
                 add_directory(c, PATH_FORMAT("%.*s", (int)(basename(*file) - *file) - 1, *file));
         }
 }

@@ -9,7 +9,7 @@
  *   accounts       see accounts.h
  *   packages       see packages.h
  *   directories    {PATH: entry} of the directories that must exist, each after its parent; see files.h
- *   roots          {PATH: digest} of the files and directories to copy
+ *   roots          {PATH: digest} of the files and directories to copy; the digest of an unreadable one is null
  *   replicated     the set of the paths that resources fill
  *   enabled        the set of the units that are enabled on the inviting node
  *   used           the set of the units outside the groups that must run on every node

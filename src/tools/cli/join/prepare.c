@@ -32,12 +32,13 @@ static json_t *list_differing_roots(const json_t *needs)
 {
         const json_t *roots = json_object_get(needs, "roots");
         json_t *differing = json_object();
-        char digest[JOIN_DIGEST_SIZE];
 
-        SET_FOREACH (roots, root)
-                if (!json_has_string(roots, root,
-                                     join_digest_root(root, json_object_get(needs, "replicated"), digest)))
+        SET_FOREACH (roots, root) {
+                json_auto_t *tree = join_read_root(root, json_object_get(needs, "replicated")),
+                            *digest = join_digest_tree(tree);
+                if (!json_equal(digest, json_object_get(roots, root)))
                         set_add(differing, root);
+        }
         return differing;
 }
 
@@ -166,7 +167,8 @@ static bool copy_files(const struct preparation *p)
         json_auto_t *kept = json_object(), *roots = list_differing_roots(p->needs);
 
         SET_FOREACH (directories, path)
-                if (!join_is_machine_file(path) && !join_create_directory(json_object_get(directories, path)))
+                if (!join_is_machine_file(path) &&
+                    !join_create_directory(path, json_object_get(directories, path)))
                         return false;
         if (!join_fetch_files(p->fd, roots, NEED(p, "replicated"), kept))
                 return false;

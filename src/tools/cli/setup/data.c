@@ -279,9 +279,9 @@ static void place_state(struct proposal *p, const json_t *state)
 static bool is_suitable_for_same(const char *path)
 {
         char why[FILE_TREE_ERROR_SIZE];
-        json_auto_t *tree = config_is_valid_same_path(path) ? file_tree_read(path, why) : NULL;
+        json_auto_t *tree = config_is_valid_same_path(path) ? file_tree_read(path, NULL, why) : NULL;
 
-        return json_object_size(tree) > 0;
+        return json_object_size(tree) > 0 && file_tree_fits(tree, FILE_TREE_SMALL_BYTES);
 }
 
 /* Code that contains the application's data is replicated with that data. Other code is mirrored, so that the standby can
