@@ -19,6 +19,8 @@ NEWER = [DATABASE + "test_data_postgresql.py", DATABASE + "test_copies.py::test_
          DATABASE + "test_postgresql_slots.py",
          DATABASE + "test_database_roles.py::test_an_error_that_follows_the_primary_does_not_move_it_back_and_forth",
          "lab/monitor/test_kinds.py::test_a_real_server[postgresql]", "lab/monitor/test_kinds.py::test_a_real_server[redis]"]
+ALSO_SANITIZED = ["lab/explore", "lab/resource/test_reconfiguration.py", "lab/monitor/test_kinds.py", "lab/cluster/test_containers.py",
+                  DATABASE + "test_databases_page.py"]  # besides the lab tests of quick.txt
 NOT_SANITIZED = [
     # These test the lab itself.
     "lab/test_lab_itself.py", "lab/explore/test_explore.py::test_a_broken_setup_is_reported",
@@ -87,8 +89,7 @@ class Plan:
         self.add_pytest("debian-12/", [*UNMODIFIED, *SHOP], HAVEN_DEBIAN="bookworm")
         self.add_pytest("debian-13/", UNMODIFIED, HAVEN_DEBIAN="trixie")
         quick = [name for name in read_list("tests/quick.txt") if name.startswith("lab/")]
-        self.add_pytest("sanitized/", [*quick, "lab/explore", "lab/resource/test_reconfiguration.py"], NOT_SANITIZED,
-                        ("build-clang-lab",), HAVEN_BUILD=os.path.abspath(CLANG))
+        self.add_pytest("sanitized/", [*quick, *ALSO_SANITIZED], NOT_SANITIZED, ("build-clang-lab",), HAVEN_BUILD=os.path.abspath(CLANG))
         self.add_meson(PLAIN, lambda suites: "sample" not in suites)  # A sample repeats a part of another test.
         self.add_meson(CLANG, lambda suites: True)
         self.add_linters()

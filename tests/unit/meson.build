@@ -1,5 +1,4 @@
-# The tests of the suite `costly` take minutes with sanitizers, so `make test` runs them without. These are their programs.
-costly_programs = []
+# `make test` runs the suite `costly` without sanitizers, with which it is slow, and leaves out the suite `full`.
 
 # Other directories use its reader of recorded samples.
 subdir('formats')
@@ -34,5 +33,3 @@ subdir('daemon/core')
 subdir('tools/admin')
 subdir('tools/import')
 subdir('packaging')
-
-alias_target('costly-tests', costly_programs)

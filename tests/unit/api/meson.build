@@ -17,7 +17,6 @@ test('cli-firewall', pytest, args: ['-q', '-p', 'no:cacheprovider', files('firew
      env: {'HAVEN_RULES': rules.full_path(), 'HAVEN_GOLDEN': meson.current_source_dir() / 'golden'})
 
 fake_havend = executable('fake-havend', 'fake_havend.c', link_with: situations, dependencies: [api])
-costly_programs += fake_havend
 test('cli-haven', pytest, args: ['-q', '-p', 'no:cacheprovider', files('haven_test.py', 'haven_day_test.py', 'haven_freeze_test.py', 'haven_health_test.py', 'haven_json_test.py', 'haven_version_test.py')],
      depends: [haven, fake_havend], timeout: 180, suite: 'costly',
      env: {'HAVEN': haven.full_path(), 'HAVEN_FAKE': fake_havend.full_path(),

@@ -9,7 +9,7 @@ foreach name : ['brain', 'copies']
 endforeach
 foreach name : ['placement', 'mirror_placement', 'timing', 'pace', 'pauses', 'speed', 'witness', 'register', 'arbiter_fence']
   cluster_test = executable('test-cluster-' + name, name + '_test.c', dependencies: [base, cluster, cmocka])
-  test('cluster-' + name, cluster_test)
+  test('cluster-' + name, cluster_test, suite: name == 'placement' ? ['costly'] : [])
   if name == 'speed'
     benchmark('cluster-step-cost', cluster_test, args: '--benchmark')
   endif

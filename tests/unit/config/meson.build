@@ -34,5 +34,5 @@ test('config-words', executable('test-config-words', 'words_test.c', link_with: 
 
 settings_index = executable('settings-index', 'settings_index.c', link_with: config_files,
                             c_args: '-DROOT="@0@"'.format(meson.project_source_root()), dependencies: [config, cmocka])
-test('config-settings-index', settings_index)
+test('config-settings-index', settings_index, suite: 'costly')
 run_target('update-settings-index', command: [settings_index, '--write'])

@@ -7,9 +7,7 @@ if sqlite.found() and zstd.found() and xxhash.found()
   scene = declare_dependency(link_with: static_library('test-mirror-scene', 'scene.c', 'play.c', dependencies: [mirror, cmocka]),
                              dependencies: [mirror, cmocka], link_args: '-Wl,--wrap=clock_gettime')
   foreach name : ['cost', 'snapshot', 'transfer']
-    program = executable('test-mirror-' + name, name + '_test.c', dependencies: scene)
-    costly_programs += program
-    test('mirror-' + name, program, timeout: 120, suite: 'costly')
+    test('mirror-' + name, executable('test-mirror-' + name, name + '_test.c', dependencies: scene), timeout: 120, suite: 'full')
   endforeach
   foreach name : ['scenarios', 'copies', 'left', 'anew', 'names', 'rebuild', 'screen', 'lag', 'exclude', 'attributes',
                   'resume', 'untrusted', 'delays']
