@@ -1,5 +1,6 @@
 """Fixtures of the guests' tests: `lab`, and `guest(name, ...)` which makes a guest in it, not booted. Whatever a test
-leaves running, and however it ends, is gone after it; the report of a failure has its guests' consoles and havend's logs."""
+leaves running, and however it ends, is gone after it; the report of a failure has its guests' consoles and havend's logs.
+If `request.node.evidence` is a shell command, the report also has its output on each guest that runs."""
 import contextlib
 
 import pytest
@@ -17,6 +18,9 @@ def pytest_runtest_makereport(item, call):
             report.sections.append(("console of " + guest.name, guest.console()[-5000:]))
             with contextlib.suppress(FileNotFoundError):
                 report.sections.append(("havend on " + guest.name, guest.text("havend.log")[-10000:]))
+            if hasattr(item, "evidence") and guest.powered:
+                with contextlib.suppress(Exception):  # A guest that hangs must not hide the failure.
+                    report.sections.append(("state of " + guest.name, guest.run(item.evidence, check=False).stdout))
 
 
 @pytest.fixture

@@ -126,14 +126,21 @@ class Pair(Farm):
             return len(got) == 2
         wait_for(is_shared, 60, "some of it for each")
 
+    def find_server(self, director, held):
+        """The real server of a connection in the director's table, or None. A closed IPv6 connection can have the same client port."""
+        ends = ["%s:%s" % (self.client.address["front"], held.port), "%s:%d" % (VIP, PORT)]
+        rows = map(str.split, self.directors[director].run("ipvsadm -Lnc").stdout.splitlines())
+        servers = {"%s:%d" % (g.address["front"], PORT): name for name, g in self.directors.items()}
+        return next((servers[row[5]] for row in rows if row[3:5] == ends), None)
+
     def server_of(self, director, held):
-        lines = self.directors[director].run("ipvsadm -Lnc").stdout.splitlines()
-        address = next(line.split()[5].rpartition(":")[0] for line in lines if ":%s " % held.port in line)
-        return next(name for name, g in self.directors.items() if g.address["front"] == address)
+        """The kernel can omit an entry from its list if another one expires meanwhile. A dropped idle connection never returns."""
+        return wait_for(lambda: self.find_server(director, held), 20, "%s has the connection from port %s" % (director, held.port))
 
 
 @pytest.fixture
-def pair(lab, guest):
+def pair(request, lab, guest):
+    request.node.evidence = "ipvsadm -Ln; ipvsadm -Lnc; ip address; ip neighbor; %s -s /run/hv/haven.sock events -n 200" % haven_program()
     return Pair(lab, guest)
 
 
@@ -145,7 +152,7 @@ def test_two_directors_that_are_real_servers_share_the_load_and_take_over_from_e
     # it moves: whoever serves them, connections go on
     held = [Held(f.client, VIP) for _ in range(4)]
     assert {f.server_of("alpha", h) for h in held} == {"alpha", "beta"}
-    wait_for(lambda: all(":%s " % h.port in f.directors["beta"].run("ipvsadm -Lnc").stdout for h in held), 20, "beta is told")
+    assert all(f.server_of("beta", h) for h in held)
     f.haven("alpha", "move lb beta")
     f.wait_pair("beta", "alpha")
     for h in held:
@@ -182,7 +189,7 @@ def test_two_directors_that_are_real_servers_share_the_load_and_take_over_from_e
     held = [Held(f.client, VIP) for _ in range(4)]
     alphas = [h for h in held if f.server_of("beta", h) == "alpha"]
     assert alphas
-    wait_for(lambda: all(":%s " % h.port in f.directors["alpha"].run("ipvsadm -Lnc").stdout for h in alphas), 20, "alpha is told")
+    assert all(f.server_of("alpha", h) == "alpha" for h in alphas)
     f.directors["beta"].kill()
     f.wait_owner("alpha", timeout=90)
     for h in alphas:
