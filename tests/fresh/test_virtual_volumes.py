@@ -23,17 +23,18 @@ def test_heavy_writing_causes_no_hang_and_no_failover(debian):
         return [(group["node"], group["epoch"], group["state"]) for group in site.ask("status")["groups"]]
 
     site = VolumeSite(debian, VirtualMachine.with_memory(MEMORY))
-    site.start()
-    site.add_redis()
-    site.wait_healthy()
-    active, standby = site.wait_redundant("cache")
-    before = epoch()
-    site.on_both(HOLD_MEMORY)
-    for _ in range(int(os.environ.get("HAVEN_WRITE_ROUNDS", "10"))):
-        print(active.sh(WRITE, timeout=1800).stderr.splitlines()[-1], flush=True)
-        assert epoch() == before, site.story()
-    site.on_both("systemctl stop hold; ! journalctl -q -k | grep -E 'blocked for more than|Out of memory'")
-    site.wait_redundant("cache")
-    active.cut_power()
-    site.check_rows()
-    standby.sh("cmp -n %dM /dev/zero /var/lib/redis/bulk" % (2 * MEMORY), timeout=1800)
+    with site.guarded():
+        site.start()
+        site.add_redis()
+        site.wait_healthy()
+        active, standby = site.wait_redundant("cache")
+        before = epoch()
+        site.on_both(HOLD_MEMORY)
+        for _ in range(int(os.environ.get("HAVEN_WRITE_ROUNDS", "10"))):
+            print(active.sh(WRITE, timeout=1800).stderr.splitlines()[-1], flush=True)
+            assert epoch() == before
+        site.on_both("systemctl stop hold; ! journalctl -q -k | grep -E 'blocked for more than|Out of memory'")
+        site.wait_redundant("cache")
+        active.cut_power()
+        site.check_rows()
+        standby.sh("cmp -n %dM /dev/zero /var/lib/redis/bulk" % (2 * MEMORY), timeout=1800)

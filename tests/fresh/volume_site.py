@@ -1,10 +1,13 @@
 """Two unmodified machines with kernels of their own and a witness, on which the tests follow docs/data.md."""
 import concurrent.futures
+import contextlib
 import json
 import os
 import re
+import subprocess
 import sys
 
+import sharing
 from lab import wait_for
 from lab.tools import ROOT
 
@@ -24,6 +27,7 @@ sed -i 's/^bind .*/bind */; s/^protected-mode yes/protected-mode no/; s/^appendo
     s/^appendfsync .*/appendfsync always/' /etc/redis/redis.conf
 systemctl disable redis-server; systemctl restart redis-server"""
 PATIENCE = 600
+EVIDENCE = "set +e; haven status; haven events -n 1000; cat /proc/drbd /proc/pressure/*; journalctl -n 3000 -o short-precise"
 
 
 def example(beginning):
@@ -98,6 +102,19 @@ class VolumeSite:
     def check_rows(self):
         self.rows.wait_more(self.story, timeout=PATIENCE)
         self.rows.check()
+
+    @contextlib.contextmanager
+    def guarded(self):
+        """After a failure, prints the evidence that would end with the machines."""
+        pressure = sharing.Pressure()
+        try:
+            yield
+        except Exception:
+            print("the host:", sharing.describe_pressure(pressure.percent()))
+            for machine in (machine for machine in (*self.nodes, self.witness) if machine.powered):
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    print("--- %s\n%s" % (machine.name, machine.sh(EVIDENCE, check=False).stdout), flush=True)
+            raise
 
     def story(self):
         text = "haven status; haven health; cat /proc/drbd; journalctl -n 80 -o short-precise"

@@ -57,8 +57,9 @@ class Scheduler:
         self.began = self.reported = time.monotonic()
 
     def run(self, jobs):
-        """Takes one of the computer's places for all its jobs, whose number it adapts to the load."""
-        turn = sharing.Turn("tests/all")
+        """Takes one of the computer's places for all its jobs, whose number it adapts to the load. A heavy job that measures time
+        needs all places: beside another run's virtual machines, its own would stall, and haven would rightly fail over."""
+        turn = sharing.Turn("tests/all", sharing.PLACES if any(job.is_heavy and job.kind == TIMING for job in jobs) else 1)
         self.queue = list(jobs)
         try:
             while self.queue or self.running:
