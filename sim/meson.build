@@ -32,11 +32,11 @@ endif
 # errors more reliably.
 calm = ['MALLOC_PERTURB_=0']
 # A sanitizer build runs fewer seeds, because one seed covers a scenario's code paths. The plain build runs all seeds, so that each
-# fault occurs in every phase of the heartbeat interval. `make test` runs a fifth of the seeds, with the plain build.
+# fault occurs in every phase of the heartbeat interval. `make test` runs a sample of the seeds, with the plain build.
 test('sim-scenarios', haven_sim, args: ['--scenario', 'all', '--every', plain ? '1' : '25'], suite: ['sim', 'full'], timeout: 1800,
      env: calm)
 if plain
-  test('sim-scenarios-quick', haven_sim, args: ['--scenario', 'all', '--every', '6'], suite: ['sim', 'sample'], timeout: 1800, env: calm)
+  test('sim-scenarios-quick', haven_sim, args: ['--scenario', 'all', '--every', '11'], suite: ['sim', 'sample'], timeout: 1800, env: calm)
 endif
 
 # Random schedules for all cluster sizes and arbiters, with enough seeds to catch simple regressions. If only random schedules

@@ -4,7 +4,7 @@ config_paths = ['-DSOURCE="@0@"'.format(meson.current_source_dir()),
 
 # With sanitizers, this test computes for a third of its time limit, so it does not share the processor with four others.
 test('config-files', executable('test-config-files', 'files_test.c', link_with: config_files, c_args: config_paths,
-                                dependencies: [config, cmocka]), is_parallel: false)
+                                dependencies: [config, cmocka]), is_parallel: false, suite: 'costly')
 test('config-bgp', executable('test-config-bgp', 'bgp_test.c', link_with: config_files, dependencies: [config, cmocka]))
 test('config-command', executable('test-config-command', 'command_test.c', dependencies: [config, cmocka]))
 test('config-period', executable('test-config-period', 'period_test.c', dependencies: [config, cmocka]))
