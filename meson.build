@@ -1,5 +1,5 @@
 project('haven', 'c',
-        version: '0.6.0',
+        version: '0.7.0',
         license: 'GPL-2.0-or-later',
         meson_version: '>=0.63',
         # gnu2x is C23 with GNU extensions. Debian 12's Meson does not know the name gnu23.
@@ -22,7 +22,7 @@ if get_option('b_sanitize') != 'none'
   add_project_arguments('-fno-sanitize-recover=all', language: 'c')
 elif cc.get_define('_FORTIFY_SOURCE', args: get_option('c_args') + '-O2') == '' and get_option('optimization') != '0'
   # Ubuntu's compiler and distributions' packaging flags choose a level themselves
-  hardening += '-D_FORTIFY_SOURCE=2'
+  hardening += '-D_FORTIFY_SOURCE=3'
 endif
 add_project_arguments(cc.get_supported_arguments(hardening), language: 'c')
 if get_option('fuzz')

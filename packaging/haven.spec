@@ -6,7 +6,7 @@
 %global firewalld_services %{_prefix}/lib/firewalld/services
 
 Name:           haven
-Version:        0.6.0
+Version:        0.7.0
 Release:        1%{?dist}
 Summary:        High availability for services on two or more servers
 License:        GPL-2.0-or-later
@@ -222,6 +222,9 @@ fi
 %{_libdir}/pkgconfig/libhaven.pc
 
 %changelog
+* Sun Jan 10 2027 The haven maintainers <maintainers@haven.example.org> - 0.7.0-1
+- New upstream release
+
 * Mon Jan 04 2027 The haven maintainers <maintainers@haven.example.org> - 0.6.0-1
 - New upstream release
 

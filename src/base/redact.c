@@ -9,7 +9,7 @@
 struct secret {
         struct secret *next;
         size_t length;
-        char text[];
+        char text[] __attribute__((counted_by(length)));
 };
 
 /* Linked lists of the secrets, indexed by the first byte of the secret. Longer secrets come first, because

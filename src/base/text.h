@@ -10,7 +10,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#define ARRAY_SIZE(array) (sizeof(array) / sizeof((array)[0]))
+#define ARRAY_SIZE(array) _Countof(array)
 
 /* Copies as many whole characters as fit, and always NUL-terminates `to`. Returns false if the string was
  * truncated. */

@@ -16,13 +16,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SAMPLE_INTERVAL_MS 2000
+static constexpr uint64_t SAMPLE_INTERVAL_MS = 2000;
 /* The result is the median of this many samples, so a single stall, however long, has no effect. */
-#define SAMPLE_COUNT 7
+static constexpr unsigned SAMPLE_COUNT = 7;
 /* The process then ends, so that its file does not outlive a data directory that is replaced. */
-#define SAMPLES_PER_PROCESS 60
-#define RESTART_DELAY_MS    5000
-#define IO_BLOCK_SIZE       4096
+static constexpr int SAMPLES_PER_PROCESS = 60;
+static constexpr uint64_t RESTART_DELAY_MS = 5000;
+static constexpr int IO_BLOCK_SIZE = 4096;
 
 /* Shared with the child process. */
 struct samples {

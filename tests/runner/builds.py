@@ -32,7 +32,7 @@ def targets(build, tests=(), below=()):
 def generated_sources(build):
     """Not all of them are default targets."""
     names = (os.path.relpath(path, build) for target in introspect(build, "targets") for path in target["filename"])
-    return [name for name in names if name.startswith("src/") and name.endswith((".c", ".h", ".inc"))]
+    return [name for name in names if name.startswith("src/") and name.endswith((".c", ".h", ".inc", ".bpf"))]
 
 
 def programs(build):

@@ -15,20 +15,20 @@
 #include <string.h>
 #include <sys/param.h>
 
-#define MIB               (UINT64_C(1) << 20)
-#define SECTOR_SIZE       512
-#define START_DELAY_MS    10000 /* The services start first. */
-#define PASS_INTERVAL_MS  (UINT64_C(7) * 24 * 3600 * 1000)
-#define FAILURES_MAX      5 /* A slice can also fail because of a resize or a disconnection. */
-#define RETRY_INTERVAL_MS (UINT64_C(3600) * 1000)
+static constexpr uint64_t MIB = UINT64_C(1) << 20;
+static constexpr int SECTOR_SIZE = 512;
+static constexpr uint64_t START_DELAY_MS = 10000; /* The services start first. */
+static constexpr uint64_t PASS_INTERVAL_MS = UINT64_C(7) * 24 * 3600 * 1000;
+static constexpr unsigned FAILURES_MAX = 5; /* A slice can also fail because of a resize or a disconnection. */
+static constexpr uint64_t RETRY_INTERVAL_MS = UINT64_C(3600) * 1000;
 /* Each slice costs several lines of the kernel's log. */
-#define SLICE_COUNT       256
-#define SLICE_SIZE_MIN    (16 * MIB)
-#define SLICE_SIZE_MAX    (256 * MIB)
-#define SLICE_TIME_MIN_MS 200 /* A short slice can end before the command that has started it. */
+static constexpr int SLICE_COUNT = 256;
+static constexpr uint64_t SLICE_SIZE_MIN = 16 * MIB;
+static constexpr uint64_t SLICE_SIZE_MAX = 256 * MIB;
+static constexpr uint64_t SLICE_TIME_MIN_MS = 200; /* A short slice can end before the command that has started it. */
 /* While the device is written, a pause lasts this many times as long as the slice before it. Even a service that stood still
  * during each slice would keep more than nine tenths of its speed. */
-#define BUSY_PAUSE_FACTOR 14
+static constexpr int BUSY_PAUSE_FACTOR = 14;
 
 static bool can_compare(const struct data_context *d, const struct drbd_engine *drbd)
 {

@@ -58,7 +58,7 @@ struct alert_record {
         /* The peer that sent the record, or -1 if this node wrote the record or loaded it from disk. */
         int8_t from_peer;
         uint16_t size;
-        uint8_t bytes[]; /* The value, of `size` bytes. */
+        uint8_t bytes[] __attribute__((counted_by(size))); /* The value. */
 };
 
 struct alert_state;

@@ -32,7 +32,7 @@ struct frame_reader {
         bool synchronized;
         bool overflowed; /* the current input is longer than any valid frame */
         size_t capacity, n;
-        uint8_t bytes[]; /* Has room for `capacity` bytes, of which `n` are used. */
+        uint8_t bytes[] __attribute__((counted_by(capacity))); /* `n` of them are used. */
 };
 
 /* The number of bytes to allocate for a reader of packets of up to `n` bytes. */

@@ -18,7 +18,7 @@
 
 struct entry_list {
         size_t count;
-        struct fence_cache_entry entry[];
+        struct fence_cache_entry entry[] __attribute__((counted_by(count)));
 };
 
 /* One refresh of the credential cache, which reads the passwords and users of all fence devices in a thread

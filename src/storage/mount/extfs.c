@@ -2,6 +2,7 @@
 #include "storage/mount/extfs.h"
 
 #include <endian.h>
+#include <stdckdint.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -92,8 +93,9 @@ bool extfs_read_state(int fd, struct extfs_state *ret_ext)
                 e.interval = e.interval ? e.interval : MMP_DEFAULT_INTERVAL_S;
                 e.needs_fsck = is_fsck_needed(super);
                 uint64_t size = 1024ULL << (load_le32(super + SB_LOG_BLOCK_SIZE) & 15);
-                if (e.mmp)
-                        read_mmp_block(fd, le64toh(block) * size, bytes, &e);
+                off_t offset;
+                if (e.mmp && !ckd_mul(&offset, le64toh(block), size))
+                        read_mmp_block(fd, (uint64_t)offset, bytes, &e);
         }
         *ret_ext = e;
         return is;

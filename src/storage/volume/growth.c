@@ -6,12 +6,12 @@
 #include <sys/param.h>
 #include <sys/statvfs.h>
 
-#define GIB (1024 * MIB)
+static constexpr uint64_t GIB = 1024 * MIB;
 /* The new space is written first, and is not usable until then. */
-#define STEP_MAX (8 * GIB)
-#define STEP_MIN (32 * MIB)
+static constexpr uint64_t STEP_MAX = 8 * GIB;
+static constexpr uint64_t STEP_MIN = 32 * MIB;
 /* The node keeps a tenth of its disk, and at least this much of a disk that is four times as large. */
-#define NODE_RESERVE_MIN (2 * GIB)
+static constexpr uint64_t NODE_RESERVE_MIN = 2 * GIB;
 
 /* Returns the space that the files need. A volume that runs out of inodes is as full as one that runs out of blocks. */
 static uint64_t measure_demand(const struct volume *v, uint64_t *ret_capacity)

@@ -10,6 +10,7 @@
 #include "tools/web/auth/session.h"
 #include "tools/web/health.h"
 #include "tools/web/metrics.h"
+#include "tools/web/page_files.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -224,34 +225,6 @@ static enum MHD_Result web_handle_current_user(struct web_context *w, struct web
                           request->client.secure, "tls_port", request->client.forwarded ? 0 : w->tls_port);
 
         return reply_json(request, me);
-}
-
-/* --- The dashboard's files --- */
-
-/* The table of the dashboard's files in haven-web. page_files.inc lists the files, and page_files.S embeds
- * their contents. */
-
-struct dashboard_file {
-        const char *url_path, *content_type;
-        const char *text, *end;
-};
-
-#define PAGE_FILE(name, address, file, type) extern const char page_##name[], page_##name##_end[];
-#include "tools/web/page_files.inc"
-#undef PAGE_FILE
-
-static const struct dashboard_file embedded_files[] = {
-#define PAGE_FILE(name, address, file, type) {address, type, page_##name, page_##name##_end},
-#include "tools/web/page_files.inc"
-};
-
-/* Returns the file for a URL path, or NULL if there is none. */
-static const struct dashboard_file *dashboard_find_file(const char *address)
-{
-        for (size_t i = 0; i < ARRAY_SIZE(embedded_files); i++)
-                if (strcmp(embedded_files[i].url_path, address) == 0)
-                        return &embedded_files[i];
-        return NULL;
 }
 
 /* --- Routes --- */
@@ -550,7 +523,7 @@ static enum MHD_Result handle_protected_path(struct web_context *w, struct web_r
             !(file && request->client.secure && w->logins_enabled))
                 return reply_access_denied(w, request);
         if (file)
-                return reply_file(request, file->content_type, file->text, (size_t)(file->end - file->text));
+                return reply_file(request, file->content_type, (const char *)file->bytes, file->size);
         return route->handler ? route->handler(w, request) : handle_json_route(w, request, route);
 }
 

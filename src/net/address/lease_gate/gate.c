@@ -28,11 +28,10 @@
 #define PROGRAM_MAPS_MAX 8
 #define OBJECT_NAME      "gate_bpf"
 
-/* The compiled form of gate.bpf.c. */
+/* The compiled form of gate.bpf.c. ccache 4.7 does not track embedded files; the word __TIME__ makes it compare the
+ * preprocessed source instead. */
 static alignas(8) const unsigned char object_file[] = {
-#ifndef CPPCHECK /* It would spend minutes on these bytes. */
-#include "gate.bpf.inc"
-#endif
+#embed <gate.bpf>
 };
 
 struct lease_gate {
