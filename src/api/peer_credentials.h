@@ -17,5 +17,5 @@ struct peer_credentials {
 };
 
 /* Reads the credentials of the peer of socket `fd`. Returns 0 or a negative errno. */
-int peer_get_credentials(int fd, struct peer_credentials *ret_peer);
+[[nodiscard]] int peer_get_credentials(int fd, struct peer_credentials *ret_peer);
 bool peer_in_group(const struct peer_credentials *p, gid_t group);

@@ -5,7 +5,7 @@
 #include <sys/types.h>
 
 /* Creates a directory. An existing entry of any type counts as success. Also sets errno on failure. */
-int directory_create(const char *path, mode_t mode);
+[[nodiscard]] int directory_create(const char *path, mode_t mode);
 
 /* Creates the missing directories above `path` with mode 0755, and makes them durable. Errors are ignored,
  * because the caller's attempt to create `path` reports them. */
@@ -20,4 +20,4 @@ const struct dirent *directory_next(DIR *directory);
 
 /* Calls fsync() on the directory that contains `path`. Call this after the entry was created, renamed or
  * removed. */
-int directory_sync_parent(const char *path);
+[[nodiscard]] int directory_sync_parent(const char *path);

@@ -10,19 +10,19 @@
 #include <sys/types.h>
 
 /* Reads until `size` bytes have arrived or the file ends. Returns the number of bytes or a negative errno. */
-ssize_t io_read_up_to(int fd, void *bytes, size_t size);
+[[nodiscard]] ssize_t io_read_up_to(int fd, void *bytes, size_t size);
 
 /* Reads exactly `n` bytes at `offset`. Fails with -ENODATA if the file ends earlier. */
-int io_pread_all(int fd, void *bytes, size_t n, uint64_t offset);
+[[nodiscard]] int io_pread_all(int fd, void *bytes, size_t n, uint64_t offset);
 
 /* Receives exactly `n` bytes from a stream socket. Fails with -ECONNRESET if the peer closes it earlier. */
-int io_recv_all(int fd, void *bytes, size_t n);
+[[nodiscard]] int io_recv_all(int fd, void *bytes, size_t n);
 
 /* Writes all `n` bytes. Fails with -EIO if the kernel accepts nothing without reporting an error. */
-int io_write_all(int fd, const void *bytes, size_t n);
+[[nodiscard]] int io_write_all(int fd, const void *bytes, size_t n);
 
 /* Like io_write_all(), but writes at `offset`. */
-int io_pwrite_all(int fd, const void *bytes, size_t n, uint64_t offset);
+[[nodiscard]] int io_pwrite_all(int fd, const void *bytes, size_t n, uint64_t offset);
 
 /* Like io_write_all(), but for a stream socket. Never raises SIGPIPE. */
-int io_send_all(int fd, const void *bytes, size_t n);
+[[nodiscard]] int io_send_all(int fd, const void *bytes, size_t n);

@@ -190,13 +190,13 @@ struct data_context {
 };
 
 /* Writes d->persistent to the state file, and logs a failure. Returns 0 or a negative errno. */
-int data_save_persistent_state(struct data_context *d);
+[[nodiscard]] int data_save_persistent_state(struct data_context *d);
 /* Records on disk that this node becomes the primary in d->desired.epoch, so that the epoch cannot be used
  * for a second promotion (replication rule K5). If haven-core permits it (desired.mark and
  * desired.committed), also writes the marker file by which restored or replaced data is detected (replication
  * rule K7, persistent_state.h). Must be called before the server accepts writes. Returns 0, or a negative
  * errno, in which case the promotion must not proceed. */
-int data_begin_primary_epoch(struct data_context *d);
+[[nodiscard]] int data_begin_primary_epoch(struct data_context *d);
 /* Records that the promotion failed or that the server is no longer the primary. The server cannot be
  * promoted again until the cluster assigns the group to this node with a new epoch. */
 void data_end_primary_epoch(struct data_context *d);
@@ -205,11 +205,11 @@ void data_end_primary_epoch(struct data_context *d);
  * before the data is replaced, as by a rewind or a clone. The data is then reported as DATA_REPLICA_STALE
  * until the cluster adds this node to the synchronous set again. Returns 0, or a negative errno, in which
  * case the caller must not modify the data. */
-int data_invalidate_replica(struct data_context *d);
+[[nodiscard]] int data_invalidate_replica(struct data_context *d);
 /* Undoes data_invalidate_replica(), so that the data counts as up to date again. Call this only if all of the
  * following hold: the data was DATA_REPLICA_VERIFIED before, it is complete again, and any writes that it has
  * lost existed on no other node. Returns 0 or a negative errno. */
-int data_revalidate_replica(struct data_context *d);
+[[nodiscard]] int data_revalidate_replica(struct data_context *d);
 /* If haven-core does not permit marking the data now, records that a later permission refers to a later entry
  * into the synchronous set (`seen_out`). An engine must call this for empty data that its server can fill,
  * and make synchronous, between two inspections. */
@@ -218,7 +218,7 @@ void data_note_marking_withheld(struct data_context *d);
 /* Starts a background child process (a job), whose output is collected in d->job.output_tail. `argv[0]` must
  * be an absolute path. `environment` lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a
  * negative errno; -EBUSY means that a job is already running. */
-int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
+[[nodiscard]] int data_job_start(struct data_context *d, const char *name, char *const argv[], char *const environment[]);
 /* Like data_job_start(), but returns DATA_STEP_PENDING, or DATA_STEP_FAILED with the status text set. */
 enum data_step_result data_job_start_step(struct data_context *d, const char *name, char *const argv[],
                                           char *const environment[]);
@@ -234,7 +234,7 @@ void data_job_terminate(struct data_context *d);
 void data_job_clear(struct data_context *d);
 /* These functions start and terminate the second background child process, d->side_job. data_side_job_start()
  * returns 0 or a negative errno. data_side_job_terminate() does not wait for the job to exit. */
-int data_side_job_start(struct data_context *d, const char *name, char *const argv[],
+[[nodiscard]] int data_side_job_start(struct data_context *d, const char *name, char *const argv[],
                         char *const environment[]);
 void data_side_job_terminate(struct data_context *d);
 
@@ -242,7 +242,7 @@ void data_side_job_terminate(struct data_context *d);
  * engine must then prepare and start the server in the same step. */
 enum data_step_result data_server_await_unit(struct data_context *d);
 /* Starts the server in its unit or in a new session. Returns 0 or a negative errno. */
-int data_server_start(struct data_context *d, char *const argv[], char *const environment[]);
+[[nodiscard]] int data_server_start(struct data_context *d, char *const argv[], char *const environment[]);
 
 /* Returns the directory of haven-data and of the programs and libraries that it uses, or "" without /proc. */
 const char *data_program_directory(void);

@@ -138,7 +138,7 @@ void data_end_primary_epoch(struct data_context *d)
 {
         d->promoting = false;
         d->persistent.left = true;
-        data_save_persistent_state(d);
+        (void)data_save_persistent_state(d);
 }
 
 int data_invalidate_replica(struct data_context *d)
@@ -159,7 +159,7 @@ void data_note_marking_withheld(struct data_context *d)
         if (!d->has_desired || d->desired.mark || d->persistent.seen_out)
                 return;
         d->persistent.seen_out = true;
-        data_save_persistent_state(d);
+        (void)data_save_persistent_state(d);
 }
 
 /* A promotion must be recorded in the state file. The write is repeated here until it succeeds. */
@@ -334,7 +334,7 @@ static void update_data_marker_file(struct data_context *d)
                         data_note_marking_withheld(d);
         } else if (!data_belongs_to_group(d)) {
                 if (d->observed.data == DATA_REPLICA_STALE && !d->persistent.unproven)
-                        data_invalidate_replica(d);
+                        (void)data_invalidate_replica(d);
         } else if (w->committed && !epoch_is_none(w->epoch) &&
                    (newer || d->observed.data != DATA_REPLICA_VERIFIED)) {
                 static int last_result;

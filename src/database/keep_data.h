@@ -29,7 +29,7 @@ void data_keep_release(struct data_context *d, struct epoch choice);
 /* Invalidates the local data and records that it was restored from a backup. Unless the cluster then chooses
  * this data, the engine must replace it instead of replicating into it, because it may be incomplete. Returns
  * 0 or a negative errno. */
-int data_keep_restored(struct data_context *d);
+[[nodiscard]] int data_keep_restored(struct data_context *d);
 
 /* Appends to the status text the command that deletes the old data, for a disk that has no room for both the
  * old data and a new copy. */

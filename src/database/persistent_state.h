@@ -52,17 +52,17 @@ struct data_persistent_state {
 char *data_state_path(const struct data_settings *s, const char *name, char *to, size_t size);
 /* Reads the state file. A missing file yields an empty state. Returns 0 or a negative errno; -EBADMSG means
  * that the file is damaged or belongs to another cluster, group, resource or node. */
-int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory);
+[[nodiscard]] int data_state_load(const struct data_settings *s, struct data_persistent_state *ret_memory);
 /* Sets the members of `ret_settings` that data_state_load() and data_marker_validate() need, from the state file at
  * `path`. Returns 0 or a negative errno. */
-int data_state_identify(const char *path, struct data_settings *ret_settings);
+[[nodiscard]] int data_state_identify(const char *path, struct data_settings *ret_settings);
 /* Finds the resource of group s->group whose state file names the data directory s->data. s->resource is
  * ignored. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
  * matches. Does not access the data, whose disk may hang. */
 void data_state_find_resource_name(const struct data_settings *s, const char *directory,
                                    char ret_name[static DATA_NAME_SIZE]);
 /* Writes the state file. Returns 0 once the file is on disk, or a negative errno. */
-int data_state_save(const struct data_settings *s, const struct data_persistent_state *m);
+[[nodiscard]] int data_state_save(const struct data_settings *s, const struct data_persistent_state *m);
 /* Returns the result of the last data_state_save() in this process. */
 int data_state_last_save_error(void);
 
@@ -77,11 +77,11 @@ enum data_replica_state data_marker_validate(const struct data_settings *s,
                                              const struct data_persistent_state *m);
 /* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both
  * the marker and the state file, after which the data counts as up to date. Returns 0 or a negative errno. */
-int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
+[[nodiscard]] int data_marker_write(const struct data_settings *s, struct data_persistent_state *m,
                       const struct data_desired_state *want);
 /* Reserves the space for the next marker of a disk, so that a promotion needs no free block. A database server needs free
  * space anyway, and its directory gets no second file. */
 void data_marker_reserve_space(const struct data_settings *s);
 /* Records in the state file that the data no longer counts as up to date (`unproven`). Returns 0 or a
  * negative errno. */
-int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m);
+[[nodiscard]] int data_state_mark_invalid(const struct data_settings *s, struct data_persistent_state *m);

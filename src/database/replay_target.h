@@ -8,7 +8,7 @@
 #define DATA_TARGET_PASSED  "the replica has already passed that time; choose a later one, or restore a backup"
 
 /* Sets d->replay_target from the file. Returns 0 or a negative errno. */
-int data_target_load(struct data_context *d);
+[[nodiscard]] int data_target_load(struct data_context *d);
 /* Returns false and sets the status text if the target cannot be saved. */
 bool data_target_set(struct data_context *d, uint32_t time);
 /* Makes the next steps return the server to replication, and then clear d->replay_target. */

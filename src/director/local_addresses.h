@@ -14,6 +14,6 @@ struct local_addresses {
 
 /* Replaces the set with the kernel's current addresses. Returns 0, or a negative errno with the set
  * unchanged. */
-int local_addresses_read(struct local_addresses *set);
+[[nodiscard]] int local_addresses_read(struct local_addresses *set);
 void local_addresses_free(struct local_addresses *set);
 bool local_addresses_contain(const struct local_addresses *set, const struct ip *ip);

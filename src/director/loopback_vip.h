@@ -29,7 +29,7 @@ struct loopback_vip {
 /* Sets the ARP sysctls and then adds the virtual IP to the loopback interface, skipping whatever is already
  * in place. Returns 1 if anything had to be changed, 0 if not, or a negative errno. Unless the result is 0,
  * `why` receives a message for operators. */
-int loopback_vip_add(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE]);
+[[nodiscard]] int loopback_vip_add(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE]);
 /* Removes the virtual IP from the loopback interface, and then restores the ARP sysctls that no other
  * resource needs. Safe to call in any state. Returns 0, or a negative errno with a message in `why`. */
 int loopback_vip_remove(const struct loopback_vip *l, char why[static LOOPBACK_MESSAGE_SIZE]);

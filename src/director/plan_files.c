@@ -107,7 +107,7 @@ bool plan_file_has_changed(struct plan_file *f)
 
         int error = stat(f->path, &st);
         if (error || !is_file_unchanged(&f->state, &st)) {
-                plan_read_file(f->path, &text, &now, &parse_error);
+                (void)plan_read_file(f->path, &text, &now, &parse_error);
                 free(text);
         }
         f->state = (struct plan_file_state){.known = !error && is_ctime_reliable(&st),

@@ -113,7 +113,7 @@ struct mirror {
 /* Returns CLOCK_BOOTTIME in ms. */
 int64_t mirror_now_ms(void);
 /* Starts a detached thread. Returns 0 or a negative errno. */
-int mirror_start_thread(void *(*run)(void *user), void *user);
+[[nodiscard]] int mirror_start_thread(void *(*run)(void *user), void *user);
 /* Copies the next word of a space-separated list of names or addresses, and returns its length. */
 size_t mirror_next_word(const char **at, char *word, size_t size);
 /* Makes the primary or replica thread end as soon as possible, even if it is waiting for a primary that has
@@ -175,7 +175,7 @@ void history_close_timeline(struct mirror *m, struct timelines *ret_mine);
 void history_mark_tree_unavailable(struct mirror *m);
 /* Empties a damaged manifest, so that the next scan fills it again. The replication position is kept if it is
  * readable. Returns 0 or a negative errno. */
-int history_rebuild_manifest(struct mirror *m);
+[[nodiscard]] int history_rebuild_manifest(struct mirror *m);
 /* Returns true if the manifest might not show which files are missing on this node. That is the case after
  * the manifest was rebuilt, or after a path stopped being excluded (mirror rule M29). The state ends when the
  * node announces its entries as the primary, or compares them with those of a primary. */
@@ -195,7 +195,7 @@ bool history_keeps_fork(struct mirror *m, const struct timelines *theirs, uint64
  * `heard`, the newest timeline that another node has reported. `*ret_history` receives the tree's history. If
  * only this process has restarted within the same epoch, `*ret_before` is the timeline that the new one
  * continues; otherwise it is 0. Returns 0 or a negative errno. */
-int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
+[[nodiscard]] int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
                            struct timelines *ret_history, uint64_t *ret_before);
 
 /* The main functions of the two roles (primary/primary.h, replica/replica.h). Both return when `stop` is set.

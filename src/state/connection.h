@@ -29,7 +29,7 @@ int connection_send(struct control_connection *c, json_t *request);
 /* Waits for data, and appends it to the input buffer. Returns 0, -ENODATA if havend has closed the
  * connection, -EAGAIN if the timeout from connection_set_timeout() has expired, or another negative
  * errno. */
-int connection_read_into_buffer(struct control_connection *c);
+[[nodiscard]] int connection_read_into_buffer(struct control_connection *c);
 /* Parses the next complete line of the input buffer, and returns it as a new JSON reference. Returns NULL if
  * no line is complete yet. If the line is not valid JSON, returns NULL and sets *ret_bad. */
 json_t *connection_next_line(struct control_connection *c, bool *ret_bad);

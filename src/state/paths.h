@@ -55,7 +55,7 @@ int path_database_state_dir(const char *state_dir, char path[static PATH_SIZE]);
 
 /* Makes a relative path absolute, so that it stays valid after the daemon's chdir("/"). The file need not
  * exist. Returns 0, -ENAMETOOLONG, or the negative errno of getcwd(3). */
-int path_make_absolute(const char *given, char path[static PATH_SIZE]);
+[[nodiscard]] int path_make_absolute(const char *given, char path[static PATH_SIZE]);
 
 /* Stores the path of the running program. The path by which it was started is preferred, because an upgrade
  * installs the new program there. */
@@ -63,4 +63,4 @@ void path_own_executable(const char *argv0, char path[static PATH_SIZE]);
 
 /* Finds one of haven's own programs, either next to the running one or where `make install`
  * puts it. Returns 0 or a negative errno. */
-int path_find_program(const char *name, char path[static PATH_SIZE]);
+[[nodiscard]] int path_find_program(const char *name, char path[static PATH_SIZE]);

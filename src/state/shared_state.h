@@ -145,11 +145,11 @@ struct shared_state {
 
 /* Creates the shared memory state in a memfd of fixed size. Called by the supervisor. The descriptor is
  * close-on-exec, and the child that becomes haven-core clears that flag. Returns 0 or a negative errno. */
-int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd);
+[[nodiscard]] int shared_state_create(uint64_t boot, struct shared_state **ret_ledger, int *ret_fd);
 /* Maps the existing shared memory state, and raises its layout version to SHARED_STATE_VERSION. Called by
  * haven-core, and by a new supervisor after `haven restart`. Returns 0, -EBADMSG if the file has other
  * content or an unsupported layout, or another negative errno. */
-int shared_state_map(int fd, struct shared_state **ret_ledger);
+[[nodiscard]] int shared_state_map(int fd, struct shared_state **ret_ledger);
 void shared_state_unmap(struct shared_state *shared);
 /* Makes the supervisor examine the shared memory at once. */
 void shared_state_wake_supervisor(const struct shared_state *shared);

@@ -357,7 +357,7 @@ static int write_initial_state(const char *dir, const char *node, char text[stat
         text_copy(s.node, sizeof(s.node), node);
         /* If the boot count file is missing or corrupt, `old` is 0, and the current time becomes the new boot
          * count. */
-        state_read_boot_count(dir, &old);
+        (void)state_read_boot_count(dir, &old);
         s.history.lineage = old + 1 > now ? old + 1 : now;
         int error = state_save(dir, &s);
         /* Write the boot count last. A node without a boot count has no vote, so an interrupted `haven init`

@@ -20,16 +20,16 @@
 /* Durably increments the count in `dir`/boot, and stores the new value in *ret_boot. If the file does not
  * exist, the node has no valid state; the function then writes nothing and returns 0 with *ret_boot set to 0.
  * Returns -EBADMSG if the file is corrupt, or another negative errno. *ret_boot is 0 after any error. */
-int state_increment_boot_count(const char *dir, uint64_t *ret_boot);
+[[nodiscard]] int state_increment_boot_count(const char *dir, uint64_t *ret_boot);
 /* These functions read and write the boot count, and return 0 or a negative errno. state_read_boot_count()
  * returns -ENOENT for a missing file and -EBADMSG for a corrupt one, and then sets *ret_boot to 0. */
-int state_read_boot_count(const char *dir, uint64_t *ret_boot);
+[[nodiscard]] int state_read_boot_count(const char *dir, uint64_t *ret_boot);
 int state_write_boot_count(const char *dir, uint64_t boot);
 
 /* Locks `dir` for this process and for those that inherit the descriptor, so that only one havend uses the
  * node's state. Returns the descriptor, -EWOULDBLOCK if another havend has the lock, -ENOENT if the directory
  * does not exist, or another negative errno. */
-int state_lock(const char *dir);
+[[nodiscard]] int state_lock(const char *dir);
 
 struct persistent_state {
         /* The node that owns the state. The name keeps a cloned disk from creating a second voter with the
@@ -50,12 +50,12 @@ struct persistent_state {
 /* Reads `dir`/cluster. Returns 0, -ENOENT if the file does not exist, -EBADMSG if it is corrupt or has an
  * unsupported format, or another negative errno. After an error, `text` names the file and the problem, and
  * *ret_state is unchanged. The caller should then continue as a node without state. */
-int state_load(const char *dir, struct persistent_state *ret_state, char text[static STATE_ERROR_SIZE]);
+[[nodiscard]] int state_load(const char *dir, struct persistent_state *ret_state, char text[static STATE_ERROR_SIZE]);
 
 /* Durably replaces `dir`/cluster. Uses no global state, so a worker thread may call it, but two calls for the
  * same `dir` must not overlap. Returns 0 or a negative errno. After an error, the file still has the old
  * state, unless only the final sync of the directory failed; either state may then be on disk. */
-int state_save(const char *dir, const struct persistent_state *state);
+[[nodiscard]] int state_save(const char *dir, const struct persistent_state *state);
 
 /* Implements `haven init`: creates `dir` with mode 0700 and the state of a new voter named `node`, with an
  * empty replicated state and no vote cast. Also deletes the node's records of its database copies.
@@ -65,4 +65,4 @@ int state_save(const char *dir, const struct persistent_state *state);
  *
  * Returns 0, -EEXIST if a state exists and `force` is false, -EBUSY if a running havend uses the state, or
  * another negative errno. After an error, `text` describes the problem and its remedy. */
-int state_init(const char *dir, const char *node, bool force, char text[static STATE_ERROR_SIZE]);
+[[nodiscard]] int state_init(const char *dir, const char *node, bool force, char text[static STATE_ERROR_SIZE]);

@@ -89,7 +89,7 @@ struct supervisor_ipc {
 /* Maps the shared memory, makes the descriptors close-on-exec and removes their variables from the
  * environment, so that services inherit neither. haven-core calls this once at startup. Returns 0, -ENOENT if
  * havend did not start this process, or another negative errno. */
-int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance);
+[[nodiscard]] int supervisor_ipc_open(struct supervisor_ipc *ret_inheritance);
 
 /* Records the new end of the lease in shared memory, and postpones the supervisor's timer to
  * FORCED_RELEASE_DELAY after that time. */

@@ -20,4 +20,4 @@ bool account_find(const char *name, struct named_account *ret_account, char erro
 
 /* Switches this process permanently to the account, with the user's supplementary groups. If the process is
  * not root, the call succeeds only if it already has this user and group. Returns 0 or a negative errno. */
-int account_switch_to(const struct named_account *account);
+[[nodiscard]] int account_switch_to(const struct named_account *account);

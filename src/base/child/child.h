@@ -51,7 +51,7 @@ struct child_setup {
 
 /* Starts the child. Returns 0, or a negative errno, in which case `on_exit` is never called. A failure to
  * execute the program is reported later, through `on_exit`. */
-int child_start(const struct child_setup *setup, struct child **ret_child);
+[[nodiscard]] int child_start(const struct child_setup *setup, struct child **ret_child);
 /* Monitors an existing process, such as one that an earlier haven-core has started. Takes ownership of
  * `pidfd`, even on failure. Signal the process only with child_signal_process(), which uses the pidfd,
  * because its real parent can reap it and its PID can then be reused. Returns 0 or -ENOMEM. */
@@ -63,7 +63,7 @@ int child_pid(const struct child *child);
  * as it does. */
 void child_signal(struct child *child, int signal);
 /* Like child_signal(), but signals only the process itself. Returns 0 or a negative errno. */
-int child_signal_process(struct child *child, int signal);
+[[nodiscard]] int child_signal_process(struct child *child, int signal);
 /* Like child_signal_process(), but the receiver sees the code SI_QUEUE, which kill(1) does not send. */
 int child_queue_signal(struct child *child, int signal);
 /* Cancels the exit callback, and kills the child unless it exits within `grace_ms` (0 kills it immediately).

@@ -37,7 +37,7 @@ struct child_run {
 /* Runs the program and collects its output. Returns 0, or a negative errno if no process can be created or
  * monitored. The function returns when the program exits, not at the end of the output, because processes
  * that the program has started might keep the pipe open. */
-int child_run(struct child_run *run);
+[[nodiscard]] int child_run(struct child_run *run);
 
 /* Like child_run(), but returns whether the program has succeeded. Unless `ret_output` is NULL, the function stores the
  * whole output even after a failure, and the caller frees it. */

@@ -8,7 +8,7 @@
  * root. Drops all capabilities, prevents the process from regaining any, and selects the normal scheduling
  * class. The user is looked up only in /etc/passwd, so that a hung directory service cannot block health
  * checks. Returns 0 or a negative errno. After an error, the caller must not continue. */
-int sandbox_enter(void);
+[[nodiscard]] int sandbox_enter(void);
 
 /* Works like sandbox_enter(), for the process that runs check commands. The programs that this process
  * executes can still gain CAP_NET_RAW from their file capabilities, but no other capability. */
@@ -24,4 +24,4 @@ void sandbox_set_limits(void);
 
 /* Finds the user and group to which sandbox_enter() will switch, so that root can give that user the files
  * that it needs. Returns 0 or a negative errno. */
-int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid);
+[[nodiscard]] int sandbox_find_user(uid_t *ret_uid, gid_t *ret_gid);

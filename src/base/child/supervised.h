@@ -60,7 +60,7 @@ void supervised_destroy(struct supervised *s);
 /* Starts the process, which must not be running, and cancels a pending restart. This module supplies the
  * fields `loop`, `extra_fd`, `on_exit` and `user` of `program`. Returns 0 or a negative errno, like
  * child_start(). */
-int supervised_start(struct supervised *s, const struct child_setup *program);
+[[nodiscard]] int supervised_start(struct supervised *s, const struct child_setup *program);
 /* Closes the socket, and kills the process group unless the process exits within `grace_ms` (0 kills it
  * immediately). `on_exit` is not called, and a new process may be started at once. Does nothing if no process
  * is running. */
@@ -73,7 +73,7 @@ void supervised_kill(struct supervised *s);
 int supervised_pid(const struct supervised *s);
 
 /* Sends one message. Returns 0 or a negative errno, such as -EAGAIN if the socket is full. */
-int supervised_send(struct supervised *s, const void *message, size_t size);
+[[nodiscard]] int supervised_send(struct supervised *s, const void *message, size_t size);
 /* Receives one message. `flags` are additional flags for recv(2). Returns the length, or 0 if there is no
  * message. At end of file, a polled socket is closed; `on_exit` follows when the process has exited. */
 size_t supervised_receive(struct supervised *s, void *buffer, size_t size, int flags);

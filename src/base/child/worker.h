@@ -25,7 +25,7 @@ struct worker_setup {
 };
 
 /* Starts the worker thread. Returns 0 or a negative errno. */
-int worker_new(const struct worker_setup *setup, struct worker_thread **ret_worker);
+[[nodiscard]] int worker_new(const struct worker_setup *setup, struct worker_thread **ret_worker);
 /* Waits for the work in progress, terminates the thread and frees `worker`, which may be NULL. The event loop must
  * run once more to release a handle. Returns false if a request was outstanding; that request might not have
  * been carried out. */

@@ -31,10 +31,10 @@ const char *docker_escape(char *to, size_t size, const char *text);
  * with the reason in `why`. */
 int docker_open_download(const char *request, span timeout, char why[static DOCKER_ERROR_SIZE]);
 /* Begins a request with a tar archive as its body. Returns a descriptor or a negative errno. */
-int docker_open_upload(const char *request, span timeout);
+[[nodiscard]] int docker_open_upload(const char *request, span timeout);
 /* Sends a part of the archive. An empty part ends it, and waits until the engine has processed it. Returns 0 or a
  * negative errno. The engine reports most errors only as text, so the caller must verify the effect. */
-int docker_upload(int fd, const void *bytes, size_t n);
+[[nodiscard]] int docker_upload(int fd, const void *bytes, size_t n);
 
 /* Returns the descriptions of a compose project's containers, the newest first, or NULL with the reason in `why`. */
 json_t *docker_inspect_project(const char *project, char why[static DOCKER_ERROR_SIZE]);

@@ -19,4 +19,4 @@ int socket_listen_unix(const char *path, int type, mode_t mode, int backlog);
 int socket_listen_tcp(const struct ip *ip, uint16_t port, int backlog);
 
 /* Limits each blocking send and receive. SPAN_ZERO removes the limit. Returns 0 or a negative errno. */
-int socket_set_timeout(int fd, span timeout);
+[[nodiscard]] int socket_set_timeout(int fd, span timeout);

@@ -10,4 +10,4 @@
 /* Stores the boot ID in `id` as a string, including the kernel's trailing newline. The newline must stay,
  * because the ID is stored in that form in haven-mirror's manifest and in haven-web's session file. Returns
  * the length of the string, or a negative errno, in which case `id` is empty. Does not wait for a disk. */
-ssize_t boot_id_read(char id[static BOOT_ID_SIZE]);
+[[nodiscard]] ssize_t boot_id_read(char id[static BOOT_ID_SIZE]);

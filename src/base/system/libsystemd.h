@@ -43,11 +43,11 @@ struct libsystemd {
 };
 
 /* Loads the library, unless `lib` already has it. Returns 0 or a negative errno. */
-int libsystemd_load(struct libsystemd *lib);
+[[nodiscard]] int libsystemd_load(struct libsystemd *lib);
 /* Returns true if systemd is running or a bus address is configured. */
 bool libsystemd_has_manager(void);
 /* Connects to systemd without a broker, which only root can do. Returns 0 or a negative errno. */
-int libsystemd_open_private_socket(const struct libsystemd *lib, sd_bus **ret_bus);
+[[nodiscard]] int libsystemd_open_private_socket(const struct libsystemd *lib, sd_bus **ret_bus);
 /* Connects to systemd over the system bus or, if there is none, its private socket. Returns 0 or a negative
  * errno. */
-int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus);
+[[nodiscard]] int libsystemd_open_bus(const struct libsystemd *lib, sd_bus **ret_bus);

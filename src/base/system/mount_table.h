@@ -23,7 +23,7 @@ struct mount_table {
 
 /* Reads the mountinfo file `path`. Returns 0 or a negative errno. Release the table, including the strings in
  * its entries, with mount_table_free(). */
-int mount_table_read(const char *path, struct mount_table *ret_table);
+[[nodiscard]] int mount_table_read(const char *path, struct mount_table *ret_table);
 void mount_table_free(struct mount_table *t);
 /* Decodes in place the octal escapes, such as \040, that mountinfo has for blanks and backslashes. */
 char *mount_unescape_path(char *text);

@@ -62,7 +62,7 @@ struct proc_cgroups {
 };
 
 /* Returns 0 or a negative errno. After an error, both paths are "". */
-int proc_read_cgroups(pid_t pid, struct proc_cgroups *ret_cgroups);
+[[nodiscard]] int proc_read_cgroups(pid_t pid, struct proc_cgroups *ret_cgroups);
 /* Parses the contents of /proc/PID/cgroup. */
 void proc_parse_cgroups(const char *text, struct proc_cgroups *ret_cgroups);
 /* Returns whether one of the paths contains `part`, such as the ID of a container. */

@@ -411,8 +411,8 @@ static int open_modules(struct core *core)
         int error = path_join(core->options.state_dir, PATH_EVENTS, path);
 
         /* Errors are ignored here. A missing program is reported when a resource that needs it is started. */
-        path_find_program("haven-guard", core->guard_program);
-        path_find_program("haven-data", core->data_program);
+        (void)path_find_program("haven-guard", core->guard_program);
+        (void)path_find_program("haven-data", core->data_program);
         if (path_find_program("haven-checker", core->checker_program) < 0)
                 /* A load balancer (`director` resource) reports the missing haven-checker when it needs the
                  * program. */

@@ -477,7 +477,7 @@ void core_realtime_limit_start(void);
 
 /* state.c */
 /* Starts the thread that writes the state file. Returns 0 or a negative errno. */
-int core_state_writer_open(struct core *core);
+[[nodiscard]] int core_state_writer_open(struct core *core);
 /* Waits for the write in progress. */
 void core_state_writer_close(struct core *core);
 /* Starts to write the state file in a worker thread. Does nothing while a write is in progress. */
@@ -573,7 +573,7 @@ void core_reload_close(struct core *core);
 struct config *core_apply_config(struct core *core, struct config *fresh, const span *confirm, FILE *to);
 /* Reorders the nodes of the new configuration `fresh`, so that each node keeps the index that it has in the
  * running cluster state machine. Returns 0 or a negative errno. */
-int core_renumber_nodes(const struct core *core, struct config *fresh);
+[[nodiscard]] int core_renumber_nodes(const struct core *core, struct config *fresh);
 /* Returns whether the configuration `fresh` can be applied while the present cluster locks are in use. Groups
  * and locks share one limit on their number. If the result is false and `to` is not NULL, prints the reason
  * with its file and line to `to`. */
@@ -612,7 +612,7 @@ bool core_client_may_use_locks(const struct core *core, const struct peer_creden
 /* Answers the control socket request `foresee`, which simulates where the groups would run after a failure or
  * a command. Returns 0 with a JSON array in *ret_cases, which the caller owns, or a negative errno with a
  * message in `text`. */
-int core_simulate(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
+[[nodiscard]] int core_simulate(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
 /* Describes which running groups would stop if up to `failures` nodes failed, for example "if alpha fails,
  * web stops". At most two failures are simulated. Stores "" if no group would stop. */
 void core_describe_groups_at_risk(const struct core *core, int failures, char *text, size_t size);

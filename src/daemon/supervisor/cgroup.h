@@ -23,14 +23,14 @@ int cgroup_path_find(const char *mountinfo, const char *own, char *path, size_t 
  * keep several havend instances on one machine apart. Processes that an earlier supervisor left in the cgroup
  * are killed first, and *ret_leftovers tells whether there were any. Returns 0, or a negative errno with
  * `path` set to "". */
-int cgroup_create_root(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
+[[nodiscard]] int cgroup_create_root(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
 
 /* Writes to `path` the cgroup that cgroup_create_root() would choose in the process `pid`, or in this process
  * if `pid` is 0. Returns 0 or a negative errno. */
-int cgroup_root_path_for_pid(pid_t pid, const char *run_dir, char *path, size_t size);
+[[nodiscard]] int cgroup_root_path_for_pid(pid_t pid, const char *run_dir, char *path, size_t size);
 /* Moves every process in the cgroup `from` and its descendants to the corresponding cgroup under `to`, and
  * removes `from`. Returns 0. On failure, moves the processes back and returns a negative errno. */
-int cgroup_move(const char *from, const char *to);
+[[nodiscard]] int cgroup_move(const char *from, const char *to);
 
 /* Returns whether the process belongs to a database server, which must be spared when the groups' processes
  * are killed. Such processes are in the cgroup whose name is `path` (the supervisor's cgroup) followed by

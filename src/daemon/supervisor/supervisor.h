@@ -161,7 +161,7 @@ void supervisor_notify_systemd(const char *state);
 void supervisor_acquire_protections(struct supervisor *s);
 /* Blocks the signals that the supervisor handles, and creates the signalfd and the timers. Returns 0 or a
  * negative errno. */
-int supervisor_setup_signals(struct supervisor *s);
+[[nodiscard]] int supervisor_setup_signals(struct supervisor *s);
 /* Takes the locks, increments the boot count, and creates the shared memory, the descriptors and the cgroup.
  * A detached node instead keeps its boot count, its shared memory and the processes of its cgroup
  * (supervisor_reattach()). Returns 0, or an exit status after logging the reason. */

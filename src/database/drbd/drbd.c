@@ -190,7 +190,7 @@ static bool accept_new_generation(struct data_context *d, const struct drbd_engi
                 return true;
         data_log_event(d, "this replica was promoted outside haven, so it cannot take over until it has been "
                           "resynchronized");
-        data_invalidate_replica(d);
+        (void)data_invalidate_replica(d);
         return false;
 }
 
@@ -214,7 +214,7 @@ static void check_and_save_data_generation(struct data_context *d, struct drbd_e
         if (!whole || drbd->never_synced || generation[0] == remembered)
                 return;
         text_format(d->persistent.note, sizeof(d->persistent.note), "%016" PRIx64, generation[0]);
-        data_state_save(&d->settings, &d->persistent);
+        (void)data_state_save(&d->settings, &d->persistent);
 }
 
 static enum data_step_result start_metadata_probe(struct data_context *d, struct drbd_engine *drbd)
@@ -466,7 +466,7 @@ static enum data_step_result handle_steady_state(struct data_context *d, struct 
         if (d->persistent.unproven && !d->persistent.suspect && !drbd->state.primary &&
             drbd_is_peer_connected(drbd) && drbd->state.disk == DRBD_DISK_UP_TO_DATE &&
             d->desired.set >> d->settings.self & 1)
-                data_revalidate_replica(d);
+                (void)data_revalidate_replica(d);
         if (!drbd->state.exists)
                 data_set_status(d, "DRBD device is down");
         else if (drbd->refusal.text[0] != '\0')

@@ -205,7 +205,7 @@ struct drbd_handler_socket {
         bool split_brain; /* DRBD has reported a split brain. Cleared when the nodes reconnect. */
 };
 /* Creates the listening socket at `path`. Returns 0 or a negative errno. */
-int drbd_handler_listen(struct drbd_handler_socket *handler, const char *path);
+[[nodiscard]] int drbd_handler_listen(struct drbd_handler_socket *handler, const char *path);
 /* Accepts new connections and reads their requests. */
 void drbd_handler_accept_requests(struct drbd_handler_socket *handler);
 /* Sends `answer` to all pending fence-peer requests and closes their connections. */

@@ -261,7 +261,7 @@ static void report_peer_state(struct data_context *d, const struct drbd_engine *
 static void handle_disk_failure(struct data_context *d, const struct drbd_engine *drbd)
 {
         if (!d->persistent.unproven && data_state_node_ever_had_data(&d->persistent))
-                data_invalidate_replica(d);
+                (void)data_invalidate_replica(d);
         if (!drbd->state.primary || d->persistent.left)
                 return;
         data_set_status(d, "the backing disk %s is detached or has failed; see dmesg", d->settings.disk);

@@ -42,7 +42,7 @@ void drbd_snapshot_forget(struct data_context *d)
         if (snapshot == NULL)
                 return;
         *snapshot = '\0';
-        data_state_save(&d->settings, &d->persistent);
+        (void)data_state_save(&d->settings, &d->persistent);
 }
 
 static int record_snapshot_started(struct data_context *d, const struct drbd_snapshot *snapshot)
@@ -66,7 +66,7 @@ static void record_snapshot_created(struct data_context *d, struct drbd_snapshot
         if (snapshot == NULL)
                 return;
         *snapshot = SEPARATOR_SNAPSHOT_DONE;
-        data_state_save(&d->settings, &d->persistent);
+        (void)data_state_save(&d->settings, &d->persistent);
         data_log_event(
                 d,
                 "the data that only this node has is kept as snapshot /dev/%s; 'haven files' shows how to inspect and remove the snapshot",

@@ -12,7 +12,7 @@ struct maria_table_counts {
 
 /* Removes the contents of `directory`, but not the directory itself. Does not cross mount points. Returns 0,
  * also if the directory does not exist, or a negative errno. */
-int maria_dir_clear(const char *directory);
+[[nodiscard]] int maria_dir_clear(const char *directory);
 /* Returns the disk usage of `directory` in bytes, excluding its top-level entry `except`, which may be
  * NULL. */
 uint64_t maria_dir_size(const char *directory, const char *except);

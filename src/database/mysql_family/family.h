@@ -538,7 +538,7 @@ void maria_read_on_disk_state(struct data_context *d);
 void maria_scan_nontransactional_tables(struct data_context *d, bool now);
 /* Updates the marker files from which a crash is detected. Called before the server is started. Returns 0, or
  * a negative errno, in which case the server must not be started. */
-int maria_record_server_start(struct data_context *d);
+[[nodiscard]] int maria_record_server_start(struct data_context *d);
 void maria_record_clean_stop(struct data_context *d);
 /* Returns true if a crash may have damaged non-transactional tables. */
 bool maria_has_crashed_tables(const struct data_settings *s);
@@ -547,11 +547,11 @@ void maria_clear_crash_markers(const struct data_settings *s);
 /* Forgets a crash, a restore and a run outside haven, once the replicas are certain to take a full copy. */
 void maria_remove_recovery_markers(const struct data_settings *s);
 /* Durably deletes a file in MARIA_PRIVATE_DIR, if it exists. Returns 0 or a negative errno. */
-int maria_remove_private_file(const struct data_settings *s, const char *name);
+[[nodiscard]] int maria_remove_private_file(const struct data_settings *s, const char *name);
 /* Records that the data was restored from a backup. Returns 0 or a negative errno. */
-int maria_mark_restored(const struct data_settings *s);
+[[nodiscard]] int maria_mark_restored(const struct data_settings *s);
 /* Records that a server outside haven has used the data (outside_run.h). Returns 0 or a negative errno. */
-int maria_mark_outside_run(const struct data_settings *s);
+[[nodiscard]] int maria_mark_outside_run(const struct data_settings *s);
 bool maria_has_run_outside(const struct data_settings *s);
 /* Gives the data a new recovery ID after a crash that may have damaged tables, a restore or a run outside
  * haven. Each replica then sees that its own ID differs, and takes a full copy. Called before a promotion. Returns
@@ -577,7 +577,7 @@ void maria_mark_old_data_redundant(const struct data_settings *s);
 bool maria_preserve_old_data(struct data_context *d);
 /* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
  * `preserved`. Returns 0 or a negative errno. */
-int maria_preserve_external_logs(const struct maria_config *c, const char *preserved);
+[[nodiscard]] int maria_preserve_external_logs(const struct maria_config *c, const char *preserved);
 bool maria_preserve_relay_log(struct data_context *d);
 bool maria_is_relay_file(const char *file);
 
@@ -666,7 +666,7 @@ bool maria_is_database_entry(const char *name);
  * primary. */
 bool maria_data_belongs_to_group(const struct data_settings *s);
 /* Records that the data belongs to this group. Returns 0 or a negative errno. */
-int maria_write_group_marker(const struct data_settings *s);
+[[nodiscard]] int maria_write_group_marker(const struct data_settings *s);
 /* The path of `name` in MARIA_PRIVATE_DIR, which is valid until the end of the enclosing block. */
 #define MARIA_PRIVATE_PATH(s, name) PATH_FORMAT("%s/" MARIA_PRIVATE_DIR "/%s", (s)->data, name)
 #define MARIA_TMPDIR_SIZE           (DATA_PATH_SIZE + 48)
@@ -687,17 +687,17 @@ enum data_step_result maria_clone_from_primary(struct data_context *d, const cha
 enum data_step_result maria_install_copy(struct data_context *d);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
-int maria_clone_resume_install(struct data_context *d);
+[[nodiscard]] int maria_clone_resume_install(struct data_context *d);
 /* Moves the contents of MARIA_PRIVATE_DIR/new into the data directory, and the previous data to
  * MARIA_PRIVATE_DIR/`name`. Returns 0, or a negative errno with the status text set. */
-int maria_install_new_data(struct data_context *d, const char *name);
+[[nodiscard]] int maria_install_new_data(struct data_context *d, const char *name);
 /* Returns true if the data is a new copy whose GTID position has not been set in the server yet. */
 bool maria_clone_needs_position(const struct data_settings *s);
 /* Reads the GTID position at which a newly received copy of the primary's data ends. Returns false on
  * failure. */
 bool maria_clone_read_position(const struct data_settings *s, struct gtid_set *ret_position);
 /* Returns 0 or a negative errno. */
-int maria_clone_remove_metadata(const struct data_settings *s);
+[[nodiscard]] int maria_clone_remove_metadata(const struct data_settings *s);
 
 /* Returns true if the data may contain duplicate rows, because an earlier haven release copied it with
  * MariaDB 11.1 or later. Such a release did not find the end position of the copy, so the primary's earlier

@@ -9,4 +9,4 @@
 void maria_log_names_observe(struct data_context *d);
 /* Call this before the server starts, and with `reset` before a statement that deletes all binary logs. The next file
  * then gets an unused number. Returns 0 or a negative errno. */
-int maria_log_names_reserve(struct data_context *d, bool reset);
+[[nodiscard]] int maria_log_names_reserve(struct data_context *d, bool reset);

@@ -98,7 +98,7 @@ void maria_update_saved_state(struct data_context *d)
          * synchronous again as soon as it has received everything. Its applied position may then still be
          * behind the recorded one, which would make the data look like an old backup. */
         if (d->persistent.unproven && old.position.count > 0) {
-                maria_clear_saved_position(d);
+                (void)maria_clear_saved_position(d);
                 return;
         }
         if (d->observed.data != DATA_REPLICA_UNVERIFIED)
@@ -188,5 +188,5 @@ void maria_invalidate_if_crashed(struct data_context *d)
         log_warning(
                 "data directory %s: this node crashed while it was a replica, so its relay log might be incomplete. The node cannot be promoted until it has caught up with the primary",
                 d->settings.data);
-        data_invalidate_replica(d);
+        (void)data_invalidate_replica(d);
 }

@@ -20,12 +20,12 @@ void maria_update_saved_state(struct data_context *d);
 bool maria_record_promotion(struct data_context *d);
 /* Records in the state file that the server is a replica. Must be called before the replica acknowledges
  * anything. Returns 0 or a negative errno. */
-int maria_save_replica_role(struct data_context *d);
+[[nodiscard]] int maria_save_replica_role(struct data_context *d);
 /* Returns true if the last recorded role is that of the primary. */
 bool maria_was_primary(const struct data_context *d);
 /* Clears the GTID position in the state file, because the data is being replaced. Returns 0 or a negative
  * errno. */
-int maria_clear_saved_position(struct data_context *d);
+[[nodiscard]] int maria_clear_saved_position(struct data_context *d);
 /* Marks the data as invalid if the machine crashed while the server was a replica. The replica may have
  * acknowledged transactions that were not on disk yet, so it must catch up before it can be promoted. A
  * replica with sync_relay_log = 1 is exempt, because it flushes its relay log before each acknowledgment.

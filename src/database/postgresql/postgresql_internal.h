@@ -620,7 +620,7 @@ typedef int pg_database_visitor(const char *directory, void *user);
 int pg_for_each_database(const struct data_context *d, pg_database_visitor *visit, void *user);
 /* Lists the file numbers of the unlogged relations in a database directory, in sorted order. The caller frees
  * the list. Returns 0 or a negative errno. */
-int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count);
+[[nodiscard]] int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count);
 
 /* Updates the warning that lists the UNLOGGED tables (storage/unlogged_tables.c). */
 void pg_unlogged_update_warning(struct data_context *d);

@@ -9,4 +9,4 @@
 
 /* Replaces the block with `options`, or removes it if `options` is "". Returns 0 or a negative errno, and the name of
  * the file in any case. */
-int option_file_set_block(const char *options, char ret_path[static PATH_MAX]);
+[[nodiscard]] int option_file_set_block(const char *options, char ret_path[static PATH_MAX]);

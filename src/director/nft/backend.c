@@ -145,7 +145,7 @@ static void start_apply_job(struct director *d, const char *how)
                 if (d->task == TASK_START && !director_nft_was_used(d))
                         /* Create the state file first, so that a process that starts after a crash knows that
                          * a table might exist. */
-                        file_replace(director_state_path(d, "nft", path), "-\n", 2, 0600);
+                        (void)file_replace(director_state_path(d, "nft", path), "-\n", 2, 0600);
                 start_helper_job(d, NFT_JOB_APPLY, text, n);
         }
         free(text);

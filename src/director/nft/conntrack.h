@@ -15,4 +15,4 @@ struct nft_server_connections {
 
 /* Scans all conntrack entries. Deletes the connections of the servers in `list` that have `flush` set, and
  * counts those of the other servers. `list` must be sorted by name. Returns 0 or a negative errno. */
-int nft_conntrack_scan(struct nft_server_connections *list, size_t count);
+[[nodiscard]] int nft_conntrack_scan(struct nft_server_connections *list, size_t count);

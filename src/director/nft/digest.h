@@ -10,11 +10,11 @@
 #include <stdint.h>
 
 /* Reads the generation number of the kernel's ruleset. Returns 0 or a negative errno. */
-int nft_read_generation(uint32_t *ret_generation);
+[[nodiscard]] int nft_read_generation(uint32_t *ret_generation);
 /* Computes the digest of `table` in the family inet, and stores the generation to which the digest applies.
  * Returns 0, -ENOENT if the table does not exist, -EAGAIN if the ruleset kept changing, or another negative
  * errno. */
-int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation);
+[[nodiscard]] int nft_compute_table_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation);
 /* Sends a request, and passes each reply to `on_message`. Returns 0 or a negative errno. */
-int nft_netlink_query(struct mnl_socket *socket, const struct nlmsghdr *request, mnl_cb_t on_message,
+[[nodiscard]] int nft_netlink_query(struct mnl_socket *socket, const struct nlmsghdr *request, mnl_cb_t on_message,
                       void *user);

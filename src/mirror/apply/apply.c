@@ -84,7 +84,7 @@ void apply_recover_work_area(struct applier *c)
 {
         auto_closedir DIR *d = tree_open_stream(c->tree->work_fd[WORK_DIR_STAGING], "");
 
-        patch_recover(c->tree);
+        (void)patch_recover(c->tree);
         for (const struct dirent *e; (e = directory_next(d));) {
                 in_place_recover_append(c, e->d_name);
                 if (e->d_name[0] != '.' && unlinkat(dirfd(d), e->d_name, 0) == -1)

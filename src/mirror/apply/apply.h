@@ -189,13 +189,13 @@ void small_files_end(struct small_files *s);
  * manifest/manifest.h). `published` is the version up to which the primary has published all changes.
  * `resolved` is the version up to which the primary knows of each vanished file whether it was moved or
  * deleted (mirror rule M6). Returns 0, or a negative errno if the batch was aborted. */
-int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolved);
+[[nodiscard]] int apply_queued_changes(struct applier *c, uint64_t published, uint64_t resolved);
 /* Returns true if applied changes may not be on disk yet, so that the replication position cannot advance
  * before the file system has been flushed. */
 bool apply_has_unsynced_changes(const struct applier *c);
 /* Waits until the applied changes are on disk, and advances the replication position. Returns 0 or a negative
  * errno. */
-int apply_flush(struct applier *c);
+[[nodiscard]] int apply_flush(struct applier *c);
 /* Discards the replaced files that were kept in case the primary had only renamed them (mirror rule M14), if
  * they were to be kept until `version` or earlier. The primary must have determined, for every file that
  * vanished up to that version, whether it was renamed or deleted. Deleted files go to the trash. */
@@ -223,7 +223,7 @@ bool apply_is_stop_requested(const struct applier *c);
 /* Creates the file, directory or symbolic link described by `w` in the staging directory, using only local
  * data. Its name there is `number`. Returns 0, -ENOENT if only the primary has the content, or another
  * negative errno. */
-int apply_stage_from_local(struct applier *c, const struct queued_change *w, uint64_t number);
+[[nodiscard]] int apply_stage_from_local(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Works like apply_stage_from_local(), but creates a hard link to another name of the same file. */
 int apply_stage_hard_link(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Creates the file named `number` in the staging directory, with the content from the primary's next
@@ -239,10 +239,10 @@ int apply_stage_from_base(struct applier *c, const struct queued_change *w, uint
                           uint64_t size);
 #define APPLY_LARGE_FILE_BYTES (1 << 20) /* minimum file size for a delta transfer */
 /* Creates an empty file named `number` in the staging directory. Returns a descriptor or a negative errno. */
-int apply_create_staged_file(const struct applier *c, uint64_t number);
+[[nodiscard]] int apply_create_staged_file(const struct applier *c, uint64_t number);
 /* Verifies the new file's hash, sets its attributes and closes `fd`. Removes the file if `error` is set or
  * any step fails. Returns 0 or a negative errno. */
-int apply_finish_staged_file(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
+[[nodiscard]] int apply_finish_staged_file(struct applier *c, int fd, const struct queued_change *w, uint64_t number,
                              int error);
 /* Removes the file named `number` from the staging directory. */
 void apply_remove_staged_file(const struct applier *c, uint64_t number);
@@ -251,7 +251,7 @@ void apply_remove_staged_file(const struct applier *c, uint64_t number);
  * after they are moved into the mirrored directory. */
 int apply_sync_staged_files(struct applier *c, const uint64_t *number, size_t count);
 /* Flushes the data of one open file to disk. Returns 0 or a negative errno. */
-int apply_sync_file(const struct applier *c, int fd);
+[[nodiscard]] int apply_sync_file(const struct applier *c, int fd);
 /* Ends a batch of changes, and starts flushing the file system in the background if that is due. `r` is the
  * replication position that may be reported once all changes of the batch are on disk. */
 void apply_schedule_disk_flush(struct applier *c, const struct batch_position *r);
@@ -262,7 +262,7 @@ bool apply_file_matches_manifest(const struct manifest_row *r, const struct stat
 #define CTIME_LINKS_CHANGED (-1)
 /* Opens the file for reading if it still matches its manifest row. Returns a descriptor or a negative
  * errno. */
-int apply_open_if_unchanged(const struct applier *c, const char *dir, const struct manifest_row *r);
+[[nodiscard]] int apply_open_if_unchanged(const struct applier *c, const char *dir, const struct manifest_row *r);
 /* Returns true if a local file has the content with this hash. Replaced files that are still kept in the work
  * area count too. */
 bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR_HASH_SIZE]);
@@ -270,7 +270,7 @@ bool apply_has_local_content(struct applier *c, const uint8_t hash[static MIRROR
  * (mirror rule M13). Assumes that the file still matches its manifest row `r`. */
 bool apply_can_discard_old_file(struct applier *c, const char *path, const struct manifest_row *r);
 /* Adds the bytes from `from` to `to` of the file to `c->hash`. Returns 0 or a negative errno. */
-int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to);
+[[nodiscard]] int apply_hash_range(struct applier *c, int fd, uint64_t from, uint64_t to);
 /* Returns true if the data in `c->hash` has the hash that the primary announced (mirror rule M12). */
 bool apply_hash_matches(const struct applier *c, const struct item *is);
 /* Fills `to` from `offset` to `end` with the data of `from` at `source`. `out` is for apply_start_writeback(). */
@@ -279,9 +279,9 @@ int apply_copy_range(const struct applier *c, int from, uint64_t source, int to,
 /* Fills the empty file `to` with a reflink or a copy of `from`. */
 int apply_clone_or_copy(struct applier *c, int from, int to, uint64_t size);
 /* Links the open file as `name` in the directory `at`. Returns 0 or a negative errno. */
-int apply_link_open_file(int fd, int at, const char *name);
+[[nodiscard]] int apply_link_open_file(int fd, int at, const char *name);
 /* Sets the file's owner, extended attributes, mode and modification time. Returns 0 or a negative errno. */
-int apply_file_attributes(int fd, const struct item *is);
+[[nodiscard]] int apply_file_attributes(int fd, const struct item *is);
 int apply_file_mtime(int fd, int64_t mtime);
 /* apply_start_writeback() starts writeback of the bytes from `*out` to `size` once there are
  * APPLY_WRITEBACK_BYTES of them, and advances `*out`. This shortens the final sync of a large file. */
@@ -303,16 +303,16 @@ void apply_record_in_manifest(struct applier *c, const struct queued_change *w,
 /* Returns the small file that was prepared for `w`, or NULL. */
 struct small_file *small_files_find(struct small_files *s, const struct queued_change *w);
 /* Creates the staging file named `number`. Returns 0 or a negative errno. */
-int small_files_stage(const struct applier *c, const struct small_file *f, uint64_t number);
+[[nodiscard]] int small_files_stage(const struct applier *c, const struct small_file *f, uint64_t number);
 /* Waits until the small file is safe against a power failure. Returns a descriptor that the caller must
  * close, or a negative errno. May be called only once for each file. */
-int small_files_take(struct small_files *s, struct small_file *f);
+[[nodiscard]] int small_files_take(struct small_files *s, struct small_file *f);
 /* Handles a path that the primary has stopped replicating (ITEM_SKIPPED). Returns true if the replica has a
  * file or symbolic link at that path, which stays in place. If the primary's history includes that file, its
  * version becomes VERSION_SKIPPED, so that this primary can later replace it without causing a quarantine. */
 bool apply_keep_skipped_file(struct applier *c, const struct queued_change *w, const char *path);
 /* Removes an entry from the tree. Returns 0 or a negative errno. */
-int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t published);
+[[nodiscard]] int apply_remove_entry(struct applier *c, const struct queued_change *w, uint64_t published);
 /* Moves `file` from the work area's subdirectory `part` into quarantine, where it is kept for the operator
  * under the name `path`. */
 void apply_quarantine_file(struct applier *c, enum work_dir part, const char *file, const char *path);

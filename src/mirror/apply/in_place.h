@@ -73,15 +73,15 @@ struct patch {
 };
 
 /* Adds new content, or zeros if `bytes` is NULL. The offsets must ascend. Returns 0 or a negative errno. */
-int patch_add(struct patch *p, uint64_t offset, const uint8_t *bytes, uint64_t size);
+[[nodiscard]] int patch_add(struct patch *p, uint64_t offset, const uint8_t *bytes, uint64_t size);
 /* Works like apply_stage_from_delta(), but the staged file is a patch for patch_apply(). */
 int patch_stage(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Returns UPDATE_IN_PLACE if the file in the tree has been patched; `*ret_file` must then be recorded in the
  * manifest. Returns 0 if the staged file is now a complete new file on disk, or else a negative errno. */
-int patch_apply(struct applier *c, const struct queued_change *w, uint64_t number,
+[[nodiscard]] int patch_apply(struct applier *c, const struct queued_change *w, uint64_t number,
                 struct installed_file *ret_file);
 /* Undoes a patch that a crash has interrupted. Returns 0, or a negative errno if a file might remain partly patched. */
-int patch_recover(const struct mirror_tree *tree);
+[[nodiscard]] int patch_recover(const struct mirror_tree *tree);
 /* Waits until no file is partly patched, and blocks further patches. */
 void patch_prepare_exit(void);
 /* Leaves a link to the tree beside the manifest, for patch_recover_main(). */

@@ -23,7 +23,7 @@ void rename_prevent_reuse(struct applier *c, const struct queued_change *w);
 void rename_record_held_file(struct applier *c, uint64_t number, const struct item *is);
 /* Flushes the journal of pending renames to disk. Must be called before the linked files are put into the
  * tree. Returns 0 or a negative errno. */
-int rename_sync_journal(struct applier *c);
+[[nodiscard]] int rename_sync_journal(struct applier *c);
 /* Finishes the renames in the journal. If the old name of a renamed file is still a hard link to the new
  * name, the old name is removed or gets its own copy of the file. `abandoned` means that the batch with these
  * renames will not be repeated. Must be called in a manifest transaction. */

@@ -54,7 +54,7 @@ bool transfer_has_begun(struct applier *c, const struct queued_change *w);
 /* Fetches a slice of the file, and creates the staging file named `number` if that was the last one. No request
  * may be outstanding. Returns 0, -EINPROGRESS if the next batch must continue, -ENOENT if the file must be
  * fetched in one piece, or another negative errno. */
-int transfer_stage_file(struct applier *c, const struct queued_change *w, uint64_t number);
+[[nodiscard]] int transfer_stage_file(struct applier *c, const struct queued_change *w, uint64_t number);
 /* Works like transfer_stage_file() for the part of the file from `offset` on. After success,
  * transfer_take_tail() hands over the descriptor of the data; at other times it returns -1. */
 int transfer_fetch_tail(struct applier *c, const struct queued_change *w, uint64_t offset);

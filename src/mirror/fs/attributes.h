@@ -16,7 +16,7 @@ bool attributes_is_security(const char *name);
 bool attributes_is_replicated(const char *name);
 /* Works like listxattr() for `path` or, if that is NULL, for `fd`, but returns a negative errno on failure. If the
  * kernel cannot list so many names, the result has those of the ACLs and capabilities. */
-ssize_t attributes_list_names(int fd, const char *path, char names[static XATTR_LIST_MAX]);
+[[nodiscard]] ssize_t attributes_list_names(int fd, const char *path, char names[static XATTR_LIST_MAX]);
 
 /* Copies the item without its security attributes. Returns 0 or -ENOMEM. */
 int attributes_strip_security(const struct item *from, struct item *ret_item);

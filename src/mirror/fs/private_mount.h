@@ -12,4 +12,4 @@ int private_mount_open(const char *path);
 #define MIRROR_COMMAND_XATTR "trusted.haven.mirror.order"
 /* Passes a command to haven-mirror by setting MIRROR_COMMAND_XATTR on the directory. `word` is "new" (the
  * directory is on a new disk) or "take" (its files are authoritative). Returns 0 or a negative errno. */
-int mirror_set_command_xattr(const char *path, const char *word);
+[[nodiscard]] int mirror_set_command_xattr(const char *path, const char *word);

@@ -45,7 +45,7 @@ struct mirror_tree {
 #define TREE_CLOSED ((struct mirror_tree){.root = -1, .work_fd = {-1, -1, -1, -1}})
 
 /* Opens the tree and creates its work area. Returns 0, or a negative errno with a message in `why`. */
-int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TREE_ERROR_SIZE]);
+[[nodiscard]] int tree_open(const char *path, struct mirror_tree *ret_tree, char why[static TREE_ERROR_SIZE]);
 void tree_close(struct mirror_tree *t);
 /* Returns true if `t->path` still leads to the directory that is open as `t->root`. That changes if the disk
  * is unmounted, or another disk is mounted over it. */
@@ -60,17 +60,17 @@ void tree_protect_work_area(const struct mirror_tree *t);
 bool tree_has_work_area(const struct mirror_tree *t);
 /* Recreates the directories of the work area (.haven) after they were removed. The descriptors in
  * `t->work_fd` keep their numbers, because other threads may be using them. Returns 0 or a negative errno. */
-int tree_restore_work_area(const struct mirror_tree *t);
+[[nodiscard]] int tree_restore_work_area(const struct mirror_tree *t);
 /* Returns true if the mirrored directory has been replaced by another directory of the same file system. This
  * distinguishes a deliberate replacement from a disk that is no longer mounted. */
 bool tree_is_replaced(const struct mirror_tree *t);
 
 /* Opens a path below the root without following symbolic links or crossing mounts. Returns a descriptor or a
  * negative errno. */
-int tree_open_path(const struct mirror_tree *t, const char *path, int flags);
+[[nodiscard]] int tree_open_path(const struct mirror_tree *t, const char *path, int flags);
 /* Opens the directory `dir` ("a/b", or "" for the root). Returns a descriptor that the caller must close, or
  * a negative errno. */
-int tree_open_directory(const struct mirror_tree *t, const char *dir);
+[[nodiscard]] int tree_open_directory(const struct mirror_tree *t, const char *dir);
 /* Works like tree_open_directory() below any open directory. A negative `at` is returned unchanged. */
 int tree_open_below(int at, const char *dir);
 /* Works like tree_open_below() for the directory that contains `path`. `*ret_name` is the rest of the path. */
@@ -79,9 +79,9 @@ int tree_open_parent(int at, const char *path, const char **ret_name);
 DIR *tree_open_stream(int at, const char *dir);
 /* Opens an entry of `at` for reading, without following a link or waiting for a FIFO. Returns a descriptor or a
  * negative errno. A negative `at` is returned unchanged. */
-int tree_open_entry(int at, const char *name);
+[[nodiscard]] int tree_open_entry(int at, const char *name);
 /* Creates a temporary file in the work area that never gets a name. Returns a descriptor or a negative errno. */
-int tree_create_scratch_file(const struct mirror_tree *t);
+[[nodiscard]] int tree_create_scratch_file(const struct mirror_tree *t);
 bool tree_is_same_file(const struct stat *a, const struct stat *b);
 /* ITEM_PATH_SIZE limits the path within the tree, so the whole path can be too long for the kernel. */
 #define LONG_PATH_SIZE (2 * (size_t)ITEM_PATH_SIZE)
@@ -118,7 +118,7 @@ enum tree_command tree_consume_operator_command(const char *path);
 
 /* Reads the replicated extended attributes into one buffer, for comparison and for tree_set_xattrs().
  * Attributes that do not fit are omitted. Returns 0 or a negative errno; the caller frees `*ret_extra`. */
-int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size);
+[[nodiscard]] int tree_get_xattrs(int fd, uint8_t **ret_extra, size_t *ret_size);
 /* Replaces the replicated extended attributes of the file. Returns 0 or the last error. Attributes that the
  * file system does not support cause no error, but a problem (attributes.h). */
 int tree_set_xattrs(int fd, const uint8_t *extra, size_t size);
@@ -134,7 +134,7 @@ bool tree_next_xattr(const uint8_t *extra, size_t size, size_t *offset, struct t
 
 /* Flushes the whole file system of the mirrored directory to disk. Returns 0 or a negative errno. After a
  * failure, every call in this process fails until the files have been verified (mirror rule M43). */
-int tree_sync_file_system(const struct mirror_tree *t);
+[[nodiscard]] int tree_sync_file_system(const struct mirror_tree *t);
 struct tree_sync_failure {
         int error;       /* a negative errno, or 0 if no verification is due */
         uint64_t count;  /* the number of failures so far */
@@ -152,6 +152,6 @@ struct dir_listing {
 
 /* Lists the directory `dir`, which is open as `fd`. Returns 0 or a negative errno. After an error, the caller
  * must not treat the directory as empty (mirror rule M2). */
-int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing);
+[[nodiscard]] int dir_listing_read(int fd, const char *dir, struct dir_listing *ret_listing);
 #define auto_listing __attribute__((cleanup(dir_listing_free)))
 void dir_listing_free(struct dir_listing *n);

@@ -18,7 +18,7 @@
 
 /* Makes the mirrored directory read-only for other programs, or writable again. The call is idempotent.
  * Returns 0, or a negative errno if the state could not be changed. */
-int write_protect_set(const struct mirror_tree *t, bool on);
+[[nodiscard]] int write_protect_set(const struct mirror_tree *t, bool on);
 /* Returns true if all paths that `patterns` exclude can be writable in a read-only tree. */
 bool write_protect_is_possible(const struct mirror_tree *t, const char *patterns);
 /* Makes the excluded directories of a protected tree writable. Repeat the call, because they can appear later. */

@@ -28,7 +28,7 @@ void repair_handle_content_request(struct mirror_request *r);
 /* Fetches the content `d->recorded` from one node into `fd`. With `accepts_older`, the node may send its own version of
  * `d->path` instead, which `d` then describes. Returns 0, -ESTALE if the node has sent neither, -EHOSTUNREACH if it has
  * not accepted the request, or another negative errno. */
-int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
+[[nodiscard]] int repair_fetch_from_node(struct checker *c, const char *address, struct damaged_file *d, bool accepts_older,
                            int fd);
 /* Fetches the content `d->recorded` from `offset` on into `fd`, from any replica. */
 bool repair_fetch_end(const struct mirror *m, const struct damaged_file *d, uint64_t offset, int fd);
@@ -45,7 +45,7 @@ int repair_on_replica(struct mirror_replica *f);
 /* Creates the file in the staging directory that will replace a damaged file. Returns a descriptor or a negative
  * errno. The file cannot be unnamed (O_TMPFILE), because the threads that fetch and install it use different
  * mounts, and a descriptor cannot be linked across mounts. */
-int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
+[[nodiscard]] int repair_create_replacement(const struct mirror_tree *t, const struct damaged_file *d);
 /* Puts the replacement, which is open as `fd`, in place of the damaged file under each of that file's names.
  * On the primary, the names are added to `rescan` for the next scan; a replica passes NULL. Returns NULL on
  * success, or the reason for the failure. */

@@ -104,7 +104,7 @@ static bool has_rebooted(struct manifest *m)
 {
         char boot[BOOT_ID_SIZE], then[BOOT_ID_SIZE] = "";
 
-        boot_id_read(boot);
+        (void)boot_id_read(boot);
         manifest_get_bytes(m, "boot", then, sizeof(then) - 1);
         return !boot[0] || strcmp(boot, then) != 0;
 }
@@ -351,7 +351,7 @@ int history_begin_timeline(struct mirror *m, uint64_t heard, uint64_t *ret_line,
         uint64_t line = timelines_next_id(&mine, seen > heard ? seen : heard, (uint16_t)randombytes_random());
         manifest_stamp_unknown_versions(m->manifest, &mine,
                                         (struct version_stamp){.timeline = line, .version = 1});
-        boot_id_read(boot);
+        (void)boot_id_read(boot);
         manifest_set_bytes(m->manifest, "boot", boot, strlen(boot));
         manifest_set_bytes(m->manifest, "epoch", m->epoch, strlen(m->epoch));
         manifest_set_number(m->manifest, "line", line);

@@ -46,7 +46,7 @@ void manifest_rows_free(struct manifest_rows *r);
 
 /* Opens a connection to the manifest's SQLite database. With `write`, a damaged manifest is deleted and
  * created again. Returns 0 or a negative errno. */
-int manifest_open(const char *path, bool write, struct manifest **ret_manifest);
+[[nodiscard]] int manifest_open(const char *path, bool write, struct manifest **ret_manifest);
 void manifest_close(struct manifest *m);
 /* Reserves disk space next to the manifest if `keep` is set, and otherwise releases it. The reserve is needed
  * on a full disk, because the deletions that free space must be recorded too. */
@@ -57,7 +57,7 @@ bool manifest_has_free_space(struct manifest *m);
 void manifest_begin(struct manifest *m);
 /* Commits the transaction. Returns 0, or a negative errno after rolling back; the next transaction may still
  * succeed. */
-int manifest_commit(struct manifest *m);
+[[nodiscard]] int manifest_commit(struct manifest *m);
 /* Makes all commits so far survive a power failure. Must be called outside of a transaction. Returns 0 or
  * -EIO. */
 int manifest_sync(struct manifest *m);
@@ -69,7 +69,7 @@ void manifest_check_integrity(struct manifest *m);
 /* Erases everything in the manifest except the key-value pairs (manifest_get_bytes()), which are kept if all
  * of them are readable. Returns 0 with an open transaction that the caller must commit, or a negative
  * errno. */
-int manifest_begin_rebuild(struct manifest *m);
+[[nodiscard]] int manifest_begin_rebuild(struct manifest *m);
 
 /* Releases the memory that a large operation has used. Must be called outside of a transaction. */
 void manifest_release_memory(struct manifest *m);

@@ -68,8 +68,8 @@ int channel_send_large_message(struct channel *w, uint8_t tag, size_t n);
  * connection, one takes so long to arrive that this node would appear unresponsive. */
 bool channel_is_fast(const struct channel *w);
 /* Sends the buffered messages. Returns 0, or the negative errno of the connection's first failure. */
-int channel_flush(struct channel *w);
+[[nodiscard]] int channel_flush(struct channel *w);
 /* Receives the next message. `*ret_message` is valid until the next call. Returns 0 or a negative errno. */
-int channel_next_message(struct channel *w, uint8_t *ret_tag, struct reader *ret_message);
+[[nodiscard]] int channel_next_message(struct channel *w, uint8_t *ret_tag, struct reader *ret_message);
 /* Returns true if there is something to read within `ms`, or if the connection has failed. */
 bool channel_wait_readable(struct channel *w, int ms);

@@ -27,5 +27,5 @@ void gcm_destroy(struct gcm *g);
 /* Encrypt or decrypt `n` bytes in place; the tag follows those bytes. `position` is authenticated, and must
  * be the same on both sides. Both functions return 0 or a negative errno, which is -EBADMSG if the frame is
  * not authentic. After an error, `g` must not be used again. */
-int gcm_encrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);
+[[nodiscard]] int gcm_encrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);
 int gcm_decrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);

@@ -13,5 +13,5 @@ typedef void mirror_connection_fn(void *user, int fd);
 /* Starts accepting connections for the mirror `id`, until the process exits. Binding is retried until the
  * address and the port are available. If `count` is 0, this process only receives the connections that
  * another listener passes on. Returns 0 or a negative errno. */
-int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint32_t id,
+[[nodiscard]] int mirror_listener_open(const struct ip *ip, size_t count, uint16_t port, uint32_t id,
                          mirror_connection_fn *on_connection, void *user);

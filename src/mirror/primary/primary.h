@@ -62,7 +62,7 @@ void primary_recover_work_area(struct mirror *m);
 void primary_role_init(struct mirror_primary *l, struct mirror *m);
 /* Begins a timeline, scans the tree as far as necessary, and starts serving replicas. Returns 0, -ECANCELED if the role was
  * stopped, or another negative errno. */
-int primary_begin_timeline(struct mirror_primary *l);
+[[nodiscard]] int primary_begin_timeline(struct mirror_primary *l);
 /* Disconnects the replicas if a scan has found a change to a damaged file. Such a change may be replicated
  * only in a new timeline (integrity/damage.h). Returns true in that case; the caller must then call
  * primary_begin_timeline(). */

@@ -81,10 +81,10 @@ void replica_role_init(struct mirror_replica *f, struct mirror *m);
 bool replica_scan_tree(struct mirror_replica *f);
 /* Performs the handshake with the primary, and takes ownership of `fd`. Returns 0 or a negative errno.
  * -EAGAIN means that the primary has refused for now, or that the replica must scan its tree first. */
-int replica_connect_primary(struct mirror_replica *f, int fd);
+[[nodiscard]] int replica_connect_primary(struct mirror_replica *f, int fd);
 /* Requests changes from the primary once and applies them. Returns 0, or a negative errno if the connection
  * must be closed. */
-int replica_pull_changes(struct mirror_replica *f);
+[[nodiscard]] int replica_pull_changes(struct mirror_replica *f);
 void replica_disconnect_primary(struct mirror_replica *f);
 void replica_role_end(struct mirror_replica *f);
 
@@ -92,13 +92,13 @@ void replica_role_end(struct mirror_replica *f);
 
 /* Connects to the first of `m->links` that answers, or to `owner` if there are none (connect.c). Returns a
  * blocking socket that the caller owns, -ECANCELED if the role is stopped, or another negative errno. */
-int replica_open_primary_socket(struct mirror *m, const struct ip *owner);
+[[nodiscard]] int replica_open_primary_socket(struct mirror *m, const struct ip *owner);
 
 /* Scans the paths of the queued changes, in a transaction. Returns -EAGAIN if a full scan must come first. */
 int replica_scan_queued_paths(struct mirror_replica *f);
 /* Applies the exclude patterns of the replica and of the primary. If `primary` is NULL, its last known
  * patterns are used. Returns 0 or a negative errno. */
-int replica_apply_excludes(struct mirror_replica *f, const char *primary);
+[[nodiscard]] int replica_apply_excludes(struct mirror_replica *f, const char *primary);
 
 /* Queues a request for a range of a file (fetch.c). A lost connection is detected when the reply is read. */
 void replica_request_file(struct mirror_replica *f, enum proto_tag tag, const struct queued_change *w,

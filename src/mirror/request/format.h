@@ -17,7 +17,7 @@
 void request_socket_path(const char *run_dir, const char *directory, char path[static PATH_MAX]);
 /* Both functions return a nonblocking socket or a negative errno. request_socket_listen() replaces an
  * existing socket. */
-int request_socket_listen(const char *run_dir, const char *directory);
+[[nodiscard]] int request_socket_listen(const char *run_dir, const char *directory);
 int request_socket_connect(const char *run_dir, const char *directory);
 /* Returns true if the peer process runs as root or as the caller's user. */
 bool request_peer_is_trusted(int fd);

@@ -31,7 +31,7 @@ bool content_has_writer(int fd);
 bool content_seems_written(const struct stat *st);
 
 /* Adds the bytes from `from` to `to` of the file to `l->hash`. Returns 0 or a negative errno. */
-int content_hash_range(struct scan *l, int fd, uint64_t from, uint64_t to);
+[[nodiscard]] int content_hash_range(struct scan *l, int fd, uint64_t from, uint64_t to);
 
 /* Opens an entry of `at` for reading, if possible without changing its atime. Returns -1 with errno set. */
 int content_open(int at, const char *name);
@@ -45,7 +45,7 @@ void content_readahead(int fd, const char *name);
 bool content_starts_with(struct scan *l, int fd, const char *name, const struct item *with);
 
 /* Hashes the first `size` bytes of an open file. Returns 0 or a negative errno. */
-int content_hash(struct scan *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH_SIZE]);
+[[nodiscard]] int content_hash(struct scan *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH_SIZE]);
 /* Works like content_read_file() for a file that is already open as `t->fd`. Unlike content_read_file(), it
  * never reads a snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1
  * if unknown. For a small size, the function skips the checks for a growing or partly written file. */

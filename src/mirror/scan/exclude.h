@@ -24,5 +24,5 @@ bool exclude_matches_descendant(const struct exclude_patterns *e, const struct m
  * manifest. If `primary` is NULL, the primary's last known patterns are used. Must be called outside of a
  * transaction. Returns 1 if the patterns have changed and the tree must be scanned, 0 if not, or a negative
  * errno. */
-int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,
+[[nodiscard]] int exclude_apply_patterns(struct exclude_patterns *e, struct manifest *m, const char *own,
                            const char *primary);

@@ -81,7 +81,7 @@ enum sqlitedb_sidecar_type sqlitedb_classify_sidecar(int dir, const char *name,
  * Returns false if the name would be too long. */
 bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[static ITEM_NAME_SIZE]);
 /* Opens that file for reading. Returns a descriptor or a negative errno. */
-int sqlitedb_open_sidecar(int dir, const char *database, size_t suffix, struct stat *ret_stat);
+[[nodiscard]] int sqlitedb_open_sidecar(int dir, const char *database, size_t suffix, struct stat *ret_stat);
 
 /* Receives a page of a log. Like the two functions that call it, returns 0 or a negative errno. */
 typedef int sqlitedb_page_fn(void *user, uint32_t page, const uint8_t *bytes, uint32_t size);
@@ -95,7 +95,7 @@ int sqlitedb_read_journal(int fd, const uint8_t *header, sqlitedb_page_fn *visit
 bool sqlitedb_has_log(int dir, const char *database, size_t suffix);
 
 /* Examines the database without locking it. Returns 0 or a negative errno; the caller closes `log_fd`. */
-int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_db);
+[[nodiscard]] int sqlitedb_read_state(int dir, const char *name, int fd, struct sqlitedb *ret_db);
 /* Returns true if the log of `db` covers all writes to the database `fd` since sqlitedb_read_state(). */
 bool sqlitedb_is_current(const struct sqlitedb *db, int fd);
 /* Returns true if the database's WAL still contains the commit `at`. */
@@ -103,7 +103,7 @@ bool sqlitedb_wal_continues(const struct sqlitedb *db, const struct sqlitedb_wal
 /* Applies the log, if there is one, to `copy`, which was copied from the database `fd` after
  * sqlitedb_read_state(). Returns 0 if the copy is now a committed state, -EAGAIN if `db` is no longer current,
  * or another negative errno. */
-int sqlitedb_apply_log(const struct sqlitedb *db, int fd, struct sqlitedb_copy *copy);
+[[nodiscard]] int sqlitedb_apply_log(const struct sqlitedb *db, int fd, struct sqlitedb_copy *copy);
 /* Returns the time of the last change of the database or its WAL, in ns. */
 int64_t sqlitedb_mtime(const struct sqlitedb *db);
 /* Does what SQLite does when it opens and closes a database: applies the log to the file itself, and removes

@@ -74,7 +74,7 @@ typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* returns
 
 /* Opens the trash directory. Returns a descriptor or a negative errno. If another user can write to the
  * directory, its contents cannot be trusted, and it is first moved to the quarantine directory. */
-int trash_open(const struct mirror_tree *tree, bool create);
+[[nodiscard]] int trash_open(const struct mirror_tree *tree, bool create);
 /* Formats the name of a generation, the trash subdirectory for the files deleted in one minute. `digit`
  * distinguishes repeated deletions of the same path in that minute. */
 void trash_format_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION_SIZE]);
@@ -84,7 +84,7 @@ int64_t trash_parse_generation_time(const char *name);
 /* Visits the per-minute trash directories (generations) whose names begin with `prefix`, oldest first. In
  * each, visits the directories above `top`, `top` itself, and everything below it. A directory precedes its
  * entries. Returns 0, or a negative errno if something could not be read. */
-int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
+[[nodiscard]] int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
 /* Works like trash_walk() for the quarantine, which has the same layout but other names for its generations. An
  * entry counts as deleted at the time at which it was quarantined. */
 int trash_walk_quarantine(const struct mirror_tree *tree, const char *top, trash_entry_fn *on_entry,
@@ -103,16 +103,16 @@ int trash_open_entry(int trash, const char *id, struct item *ret_item);
 typedef void trash_new_directory_fn(const void *user, int fd, const char *id, const struct item *original);
 /* Opens the directory `id` of the trash or quarantine `store`, and creates it with its parents if necessary.
  * Returns a descriptor or a negative errno. */
-int trash_make_directories(int store, const struct mirror_tree *tree, const char *id,
+[[nodiscard]] int trash_make_directories(int store, const struct mirror_tree *tree, const char *id,
                            trash_new_directory_fn *on_new, const void *user);
 
 /* Moves `file` from the directory `from` into the quarantine, under its former path. An empty `generation` is
  * set to the present time. Returns 0 or a negative errno. */
-int quarantine_add(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
+[[nodiscard]] int quarantine_add(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
                    int from, const char *file, const char *path);
 /* Creates the directories that are needed to quarantine a file of the tree's directory `dir`. Returns 0, or a
  * negative errno if there is no space for them. */
-int quarantine_prepare(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
+[[nodiscard]] int quarantine_prepare(const struct mirror_tree *tree, char generation[static QUARANTINE_GENERATION_SIZE],
                        const char *dir);
 
 /* --- The names of owners ---
@@ -152,4 +152,4 @@ uint64_t trash_dropped_take_count(void);
 void trash_dropped_expire(int trash, int64_t until_ns);
 /* Visits the records at and below `top`. Only `path`, `deleted_ns` and `mtime` are set in an entry. The path ""
  * stands for unknown files. Returns 0 or a negative errno. */
-int trash_dropped_walk(int trash, const char *top, trash_entry_fn *on_entry, void *user);
+[[nodiscard]] int trash_dropped_walk(int trash, const char *top, trash_entry_fn *on_entry, void *user);

@@ -51,7 +51,7 @@ struct delivery_setup {
 size_t delivery_max_batch_size(const struct config_alert *a);
 /* Starts the child process that delivers one message. Returns 0, or a negative errno if the delivery could
  * not be started; `on_done` is then not called. */
-int delivery_start(const struct delivery_setup *setup, struct delivery **ret_delivery);
+[[nodiscard]] int delivery_start(const struct delivery_setup *setup, struct delivery **ret_delivery);
 /* Aborts a delivery: kills the child process and frees `d` without calling `on_done`. The child must not keep
  * running, because the notification stays queued and would then be delivered twice. */
 void delivery_abort(struct delivery *d);

@@ -7,7 +7,7 @@
 
 /* Returns a non-blocking socket, or a negative errno. The socket remains usable after privileges are
  * dropped. */
-int icmp_socket_open(int family);
+[[nodiscard]] int icmp_socket_open(int family);
 /* Returns true for a raw socket. A raw socket receives IPv4 packets with their IP header, and the caller
  * chooses the echo ID. */
 bool icmp_socket_is_raw(int fd);

@@ -42,5 +42,5 @@ void pinger_set_own_address(struct pinger *p, const struct ip *own);
  *
  * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_QUERIES_MAX queries are pending, or another
  * negative errno such as -EPERM if no ICMP socket can be opened. On error, `on_answer` is not called. */
-int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, span timeout,
+[[nodiscard]] int pinger_start_query(struct pinger *p, const struct ip *targets, size_t n, span timeout,
                        ping_result_fn *on_answer, void *user);

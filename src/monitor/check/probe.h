@@ -83,7 +83,7 @@ struct probe_ops {
 
 /* Starts a non-blocking TCP connection, from `source` unless its family is 0. The socket becomes writable
  * when the attempt has succeeded or failed. Returns the socket or a negative errno. */
-int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
+[[nodiscard]] int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
 /* Stores the result of a probe that could not connect to a Unix socket. `error` is a positive errno. */
 void probe_set_unix_error(struct probe_result *result, int error);
 
@@ -92,7 +92,7 @@ void probe_set_unix_error(struct probe_result *result, int error);
 
 /* Finds the implementation for a check, and loads its shared object from `object_dir` if necessary. Returns
  * 0, or logs the cause and returns a negative errno. */
-int probe_find_ops(const struct config_check *check, const char *object_dir,
+[[nodiscard]] int probe_find_ops(const struct config_check *check, const char *object_dir,
                    const struct probe_ops **ret_ops);
 /* Like probe_find_ops(), but skips the built-in implementation of the check type and returns the one in the
  * shared object. Used when the built-in implementation has given up on a check (`needs_plugin` in struct

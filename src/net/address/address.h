@@ -401,7 +401,7 @@ bool vmac_has_fault(const struct address *a, char text[static VIP_STATUS_TEXT_SI
 bool vmac_is_ready(struct address *a);
 /* The following functions change the lease filter, and return 0 or a negative errno. vmac_allow_traffic()
  * lets the address's MAC address pass until the lease expires. */
-int vmac_allow_traffic(struct address *a);
+[[nodiscard]] int vmac_allow_traffic(struct address *a);
 /* If `ip` is on a macvlan interface, makes the eBPF lease filter treat that interface's MAC address like
  * `ip`. With `leased`, traffic passes until the lease expires. */
 int vmac_register_in_gate(struct vip_manager *manager, const struct ip *ip, bool leased);

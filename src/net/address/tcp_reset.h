@@ -7,7 +7,7 @@
 /* Tests whether the kernel can close the connections of other processes (CONFIG_INET_DIAG_DESTROY). Returns 0
  * if it can, or a negative errno. The test also makes the kernel load its module now instead of during a
  * switchover. */
-int tcp_reset_check_support(void);
+[[nodiscard]] int tcp_reset_check_support(void);
 /* Closes as many connections with the local address `local` as possible before `until`, or only those with `peer`
  * if it is not NULL. The peer gets a TCP reset, and the local program finds its connection aborted. Listening
  * sockets are not affected. Returns the number of closed connections, or a negative errno. */

@@ -105,7 +105,7 @@ struct address_spec {
 
 /* Creates the per-process state, and opens its sockets. `loop` must outlive the result. Returns 0 or a
  * negative errno. */
-int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_manager);
+[[nodiscard]] int vip_manager_new(uv_loop_t *loop, struct vip_manager **ret_manager);
 /* Closes the sockets and timers. All address objects must have been freed. Addresses in the kernel stay
  * there. */
 void vip_manager_free(struct vip_manager *manager);
@@ -117,7 +117,7 @@ bool vip_should_yield(struct vip_manager *manager);
 
 /* Creates an address object from a copy of `want`. If the interface has no carrier, ADDRESS_EV_CARRIER_LOST
  * is reported immediately. Returns 0 or a negative errno. */
-int address_new(struct vip_manager *manager, const struct address_spec *want, address_event_fn *on_event,
+[[nodiscard]] int address_new(struct vip_manager *manager, const struct address_spec *want, address_event_fn *on_event,
                 void *user, struct address **ret_address);
 /* Frees the object and stops its timers. A held address stays in the kernel; call address_release() first to
  * remove it. */
@@ -161,7 +161,7 @@ void address_clear_routes(struct address *a);
 void address_renew_lease(struct address *a, instant lease_end);
 /* Updates the kernel lifetime of all held addresses to match their lease, regardless of how long that takes.
  * Intended for a process that is about to exit. Returns 0 or a negative errno. */
-int vip_write_all_lifetimes(struct vip_manager *manager);
+[[nodiscard]] int vip_write_all_lifetimes(struct vip_manager *manager);
 /* Records that the node's lease expired before the address was released. A later lease renewal does not make
  * the address usable again. Until the next address_acquire(), the address is blocked in the lease filter and
  * is not added again. */
@@ -172,7 +172,7 @@ void address_announce(struct address *a);
 /* Releases the address. First resets its TCP connections for at most 20 ms, so that clients notice. Then
  * removes every entry of the address (remove.h) and reports ADDRESS_EV_RELEASED. The call is safe in every state. Returns
  * 0, or a negative errno if the address is still in the kernel. */
-int address_release(struct address *a);
+[[nodiscard]] int address_release(struct address *a);
 
 /* Gives up the address, but keeps its established TCP connections until they end, `until` is reached or the
  * lease expires. The address is then released. It can also be acquired or released earlier. The address must be
@@ -237,7 +237,7 @@ bool vip_find_interface(struct vip_manager *manager, const struct ip *local,
 void vip_gate_remove_leftover_addresses(struct vip_manager *manager, uint32_t instance);
 /* Loads a new eBPF lease filter, which replaces any that this process has loaded before. Returns 0, or a
  * negative errno with a message in `reason`; in that case nothing has changed. */
-int vip_gate_load(struct vip_manager *manager, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
+[[nodiscard]] int vip_gate_load(struct vip_manager *manager, uint32_t instance, char reason[static VIP_GATE_TEXT_SIZE]);
 int vip_gate_add_address(struct vip_manager *manager, const struct ip *ip, uint8_t prefix, bool leased);
 void vip_gate_attach_all(struct vip_manager *manager);
 /* Detaches the eBPF lease filter from every interface, including the filter of an earlier run. This is

@@ -163,7 +163,7 @@ void vmac_block_all(struct vip_manager *manager)
         for (size_t i = 0; i < manager->interfaces.link_count; i++) {
                 const struct net_interface *link = &manager->interfaces.links[i];
                 if (vmac_link_is_ours(manager->instance, link))
-                        lease_gate_add_mac(manager->gate, link->index, link->mac, false);
+                        (void)lease_gate_add_mac(manager->gate, link->index, link->mac, false);
         }
 }
 

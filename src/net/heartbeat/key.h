@@ -37,10 +37,10 @@ const char *key_rotate(struct keyring *keys);
 /* Reads the key file. Returns 0 or a negative errno, such as -EACCES for unsafe permissions or -EBADMSG for
  * invalid content. After an error, `reason` describes the problem and how to fix it. The caller must erase
  * the keys with key_wipe() after use. */
-int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE]);
+[[nodiscard]] int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_ERROR_SIZE]);
 
 /* Replaces the key file with one of mode 0600. Returns 0 or a negative errno. */
-int key_save(const char *path, const struct keyring *keys);
+[[nodiscard]] int key_save(const char *path, const struct keyring *keys);
 
 void key_wipe(struct keyring *keys);
 

@@ -25,7 +25,7 @@ typedef void link_message_fn(void *user, int node, const uint8_t *bytes, size_t 
 
 /* Opens the sockets, which needs CAP_NET_RAW. `setup` and `state` must outlive `l`. Returns 0 or a negative
  * errno. */
-int links_open(struct links *l, const struct tcp_setup *setup, const struct tcp_state *state);
+[[nodiscard]] int links_open(struct links *l, const struct tcp_setup *setup, const struct tcp_state *state);
 /* Sends a message, unless no link to the node works. With `is_retry`, changes to another key or link. */
 void links_send(struct links *l, int node, const uint8_t *bytes, size_t n, bool is_retry);
 /* Reads some of the datagrams that wait on `fd`, and delivers the authentic ones. */

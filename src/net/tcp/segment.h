@@ -14,7 +14,7 @@ struct segment_sender {
 };
 
 /* Needs CAP_NET_RAW. Returns 0 or a negative errno. */
-int segment_sender_open(struct segment_sender *s);
+[[nodiscard]] int segment_sender_open(struct segment_sender *s);
 /* Sends a segment with sequence numbers of zero. A client that has the connection discards the segment, and
  * answers with the true numbers. Any other client answers with a reset. `attempt` counts from 0. */
 void segment_send_probe(struct segment_sender *s, const struct connection *id, unsigned attempt);
@@ -22,4 +22,4 @@ void segment_send_reset(struct segment_sender *s, const struct connection *id, u
                         uint32_t acknowledgment);
 
 /* Returns a nonblocking raw socket with large buffers, or a negative errno. */
-int segment_open_raw_socket(int family, int protocol);
+[[nodiscard]] int segment_open_raw_socket(int family, int protocol);

@@ -30,7 +30,7 @@ struct tap_segment {
 };
 
 /* Opens the tap in the mode TAP_OFF, which needs CAP_NET_RAW. Both functions return 0 or a negative errno. */
-int tap_open(struct tap *t, const struct tcp_setup *setup);
+[[nodiscard]] int tap_open(struct tap *t, const struct tcp_setup *setup);
 int tap_set_mode(struct tap *t, enum tap_mode mode);
 /* Delivers the waiting segments, and returns their number. */
 unsigned tap_read(struct tap *t, void (*on_segment)(void *user, const struct tap_segment *segment),

@@ -45,7 +45,7 @@ struct tracker {
 };
 
 /* Opens the sockets for `t->setup`; the rest of `t` must be zero. Returns 0 or a negative errno. */
-int tracker_open(struct tracker *t);
+[[nodiscard]] int tracker_open(struct tracker *t);
 void tracker_set_state(struct tracker *t, const struct tcp_state *state);
 /* Handles the segments that wait in the tap, and returns their number. */
 unsigned tracker_read_tap(struct tracker *t);

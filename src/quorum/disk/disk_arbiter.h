@@ -42,7 +42,7 @@ struct disk_setup {
 
 /* Creates the arbiter without accessing the disk. Copies the strings in `setup`. Returns 0 or a negative
  * errno. */
-int disk_arbiter_new(const struct disk_setup *setup, struct disk **ret_disk);
+[[nodiscard]] int disk_arbiter_new(const struct disk_setup *setup, struct disk **ret_disk);
 /* Starts haven-disk. The node's number (`self`) selects the part of the disk that this node writes. Call this
  * function only when that number is certain, because a wrong number would overwrite the data of another node.
  * Further calls have no effect. A failure to start the process is reported through `on_state`. */

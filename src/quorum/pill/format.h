@@ -65,4 +65,4 @@ enum disk_decode_result pill_table_decode(const uint8_t block[static DISK_BLOCK_
                                           const struct disk_keys *keys, struct pill_table *ret_pills);
 
 /* Reads the boot ID of this machine. Returns 0 or a negative errno. */
-int pill_read_boot_id(uint8_t ret_boot[static PILL_BOOT_ID_SIZE]);
+[[nodiscard]] int pill_read_boot_id(uint8_t ret_boot[static PILL_BOOT_ID_SIZE]);

@@ -124,7 +124,7 @@ struct witness_process {
 };
 
 /* Opens the UDP sockets and starts serving. Returns 0 or a negative errno. */
-int witness_listen(struct witness_process *p);
+[[nodiscard]] int witness_listen(struct witness_process *p);
 /* Frees the queued requests. Call this only when no write is in progress. */
 void witness_free_queued_requests(struct served_cluster *s);
 
@@ -148,7 +148,7 @@ void witness_storage_check_start(struct witness_process *p);
  * more, so that libuv can complete the close. */
 void witness_storage_check_stop(struct witness_process *p);
 /* Returns 0 if a vote could be stored at present, and otherwise a negative errno. */
-int witness_storage_error(const struct witness_process *p, instant now);
+[[nodiscard]] int witness_storage_error(const struct witness_process *p, instant now);
 
 /* Returns the status report as a new JSON object. `user` is the struct witness_process. */
 json_t *witness_status_json(void *user);

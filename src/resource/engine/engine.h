@@ -174,7 +174,7 @@ struct engine_setup {
 };
 
 /* Creates the engine and its groups, without starting any. Returns 0 or a negative errno. */
-int engine_new(const struct engine_setup *setup, struct engine **ret_engine);
+[[nodiscard]] int engine_new(const struct engine_setup *setup, struct engine **ret_engine);
 /* Frees the engine. Running resources keep running, so that the next haven-core can adopt them. */
 void engine_free(struct engine *e);
 
@@ -331,7 +331,7 @@ void engine_report_problems(struct engine *e, const struct problem_sink *to);
  * groups continue undisturbed. Where a group is running, its changed resources are restarted, once any
  * earlier reload has finished. Returns 0 or a negative errno. After an error, only some groups might have the
  * new configuration, and the engine must be replaced. */
-int engine_reload(struct engine *e, const struct config *config);
+[[nodiscard]] int engine_reload(struct engine *e, const struct config *config);
 /* Returns true if `config` must not be passed to engine_reload() now, and writes the reason to `text`. A
  * reload must not change the resources of a group during maintenance or a live migration, or while they could
  * not be started again. */

@@ -30,7 +30,7 @@ size_t holders_find_in_other_namespaces(dev_t device,
                                         struct holder_process ret_list[static HOLDER_PROCESSES_MAX]);
 /* Unmounts the file system in the mount namespace of `h`. Returns 0 or a negative errno, which is -EBUSY if a
  * process in that namespace still uses it. */
-int holders_unmount_in_namespace(const struct holder_process *h, dev_t device);
+[[nodiscard]] int holders_unmount_in_namespace(const struct holder_process *h, dev_t device);
 /* Sends the signal `number` if the process still uses the file system or the device. */
 void holders_send_signal(const struct holder_process *h, dev_t device, int number);
 

@@ -41,7 +41,7 @@ enum scsi_service_action {
 /* These return 0 or a negative errno: -EBADE for a reservation conflict, -EOPNOTSUPP if the disk does not
  * support the command, and -EIO or another value if the disk does not respond. Each SCSI command times out
  * after 5 seconds. */
-int scsi_read_keys(int fd, struct scsi_keys *ret_keys);
+[[nodiscard]] int scsi_read_keys(int fd, struct scsi_keys *ret_keys);
 int scsi_read_reservation(int fd, struct scsi_reservation *ret_holder);
 int scsi_change_reservation(int fd, enum scsi_service_action change, uint64_t key, uint64_t other);
 
@@ -60,5 +60,5 @@ struct scsi_paths {
 /* Opens all paths that can be opened. Returns 0, or a negative errno with an explanation in `why`. Fails if
  * there is no usable path, if the device spans several disks, or if the disk has other partitions, which a
  * reservation would also block. */
-int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE]);
+[[nodiscard]] int scsi_paths_open(dev_t device, struct scsi_paths *ret_paths, char why[static SCSI_PATHS_ERROR_SIZE]);
 void scsi_paths_close(struct scsi_paths *p);

@@ -20,7 +20,7 @@ void subtree_set_mount_point(const char *directory);
 
 /* Reads the mounts of `device`, and the mounts below them, from the mount table of process `pid`. Returns 0,
  * or a negative errno and an empty subtree. */
-int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret);
+[[nodiscard]] int subtree_read(pid_t pid, dev_t device, struct mount_subtree *ret);
 void subtree_free(struct mount_subtree *s);
 
 bool subtree_has_mount_id(const struct mount_subtree *s, int id);
@@ -32,4 +32,4 @@ bool subtree_has_path(const struct mount_subtree *s, const char *path);
  *
  * The caller must read the subtree again before the next call. Mount propagation may have removed further
  * mounts, and their paths would then lead to other file systems. */
-int subtree_unmount_one(const struct mount_subtree *s, char failed[static PATH_MAX]);
+[[nodiscard]] int subtree_unmount_one(const struct mount_subtree *s, char failed[static PATH_MAX]);

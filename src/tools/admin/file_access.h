@@ -9,7 +9,7 @@
 json_t *file_access_describe(const struct stat *st);
 /* Gives `path` the described owner, and those bits of the described mode that are in `mask`. A user or group
  * that this node lacks is replaced by root. Returns 0 or a negative errno. */
-int file_access_apply(const char *path, const json_t *access, mode_t mask);
+[[nodiscard]] int file_access_apply(const char *path, const json_t *access, mode_t mask);
 
 /* Returns an array that describes the directories above `path`, from the innermost outward, or NULL if one of
  * them cannot be examined. */

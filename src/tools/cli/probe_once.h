@@ -7,6 +7,6 @@
 
 /* Blocks until the probe has a result. Returns 0, or a negative errno if there is none. The secrets of the
  * configuration must have been registered for redaction. */
-int cli_probe_once(const struct config_check *check, struct checker_packet *ret_report);
+[[nodiscard]] int cli_probe_once(const struct config_check *check, struct checker_packet *ret_report);
 void cli_format_probe_report(const struct config_check *check, const struct checker_packet *report,
                              char text[static REASON_TEXT_SIZE]);

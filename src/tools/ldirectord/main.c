@@ -129,7 +129,7 @@ uint32_t ldirectord_config_digest(const struct ldirectord_instance *instance)
         uint32_t digest;
         char *text;
 
-        plan_read_file(instance->config, &text, &digest, &error);
+        (void)plan_read_file(instance->config, &text, &digest, &error);
         free(text);
         return digest;
 }

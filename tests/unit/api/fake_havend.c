@@ -90,7 +90,7 @@ static void take_order(void *user, const struct request *c, struct api_reply *re
         snprintf(text, sizeof(text), "%s group=%s node=%s lasts=%lld on=%d text=%s",
                  c->accept_loss ? "accept-loss" : names[c->type], c->group, c->node,
                  (long long)c->duration.us / 1000000, c->on, c->text);
-        journal_append(journal,
+        (void)journal_append(journal,
                        &(struct journal_entry){.wall_us = 1700000000000000,
                                                .kind = "order",
                                                .code = "command-received",

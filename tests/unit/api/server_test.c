@@ -410,7 +410,7 @@ static void subscriber_gets_past_and_new_events(void **state)
         int fd = connected(), other = connected();
         struct view_event e;
 
-        journal_append(journal,
+        (void)journal_append(journal,
                        &(struct journal_entry){.wall_us = 1,
                                                .kind = "node-up",
                                                .code = "node-online",
@@ -419,7 +419,7 @@ static void subscriber_gets_past_and_new_events(void **state)
                        &e);
         say(fd, "{\"command\":\"events\",\"follow\":true}\n");
         hears(fd, "before");
-        journal_append(journal,
+        (void)journal_append(journal,
                        &(struct journal_entry){.wall_us = 2,
                                                .kind = "node-down",
                                                .code = "node-unreachable",

@@ -161,7 +161,7 @@ static void spawned_program_gets_descriptors_and_environment(void **state)
         char text[16];
 
         assert_int_equal(child_wait(child_spawn(&spawn)), W_EXITCODE(3, 0));
-        file_read_text("output", text, sizeof(text));
+        (void)file_read_text("output", text, sizeof(text));
         assert_string_equal(text, "a\nb\n");
 }
 

@@ -194,7 +194,7 @@ static void publish_remaining_silence_times(struct monitoring *mon, instant now)
                 struct watch_suppression m = *watches_get_suppression(mon->watches, i);
                 if (m.until.us == INSTANT_NEVER.us)
                         continue;
-                monitoring_add_suppression(mon, &m);
+                (void)monitoring_add_suppression(mon, &m);
                 any = true;
         }
         if (any)

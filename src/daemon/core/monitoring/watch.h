@@ -75,7 +75,7 @@ int monitoring_put_record(struct monitoring *mon, uint64_t key, enum alert_recor
 void monitoring_erase_record(struct monitoring *mon, uint64_t key);
 /* Prepares to save the alert state. Returns 0 or a negative errno. This function and the next six are defined in
  * watch_state.c. */
-int monitoring_open_file(struct monitoring *mon);
+[[nodiscard]] int monitoring_open_file(struct monitoring *mon);
 /* Waits for the write in progress, and writes any later changes synchronously. */
 void monitoring_close_file(struct monitoring *mon);
 /* Writes the alert state to disk, immediately or after the write that is in progress. */
@@ -87,7 +87,7 @@ void monitoring_load_alert_state(struct monitoring *mon);
 void monitoring_publish_changed_services(struct monitoring *mon);
 /* Adds an alert suppression (an acknowledgment, a silence or a disabled check), and replicates it to all
  * nodes. Returns 0 or a negative errno. */
-int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppression *mark);
+[[nodiscard]] int monitoring_add_suppression(struct monitoring *mon, const struct watch_suppression *mark);
 /* Removes an alert suppression (an acknowledgment, a silence or a disabled check) on all nodes. */
 void monitoring_remove_suppression(struct monitoring *mon, enum watch_suppression_type kind,
                                    const char *about);

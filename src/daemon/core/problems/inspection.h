@@ -19,7 +19,7 @@ bool core_inspection_write(struct core *core, int node, struct writer *w);
 void core_inspection_read(struct core *core, int node, struct reader *r);
 /* Starts haven-inspect. `on_exit` passes the descriptor to core_inspection_take_reply(). Returns 0 or a negative
  * errno. */
-int core_inspection_start_helper(struct core *core, const json_t *request,
+[[nodiscard]] int core_inspection_start_helper(struct core *core, const json_t *request,
                                  void (*on_exit)(void *core, int status), struct child **ret_child,
                                  int *ret_reply_fd);
 /* Closes the descriptor. Returns the reply, or NULL if haven-inspect has failed. */

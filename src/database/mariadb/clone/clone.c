@@ -360,7 +360,7 @@ void maria_serve_clone_requests(struct data_context *d)
                         checkpoint_option(m),
                         NULL};
         char *environment[] = {h.secret, NULL};
-        data_job_start(d, "copy", argv, environment);
+        (void)data_job_start(d, "copy", argv, environment);
 }
 
 bool maria_accept_restored_data(struct data_context *d)

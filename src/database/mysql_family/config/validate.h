@@ -12,12 +12,12 @@ bool maria_validate_options(const struct data_context *d, char why[static DATA_T
 
 /* Starts the validation of the option files in the background, as d->side_job. Returns 0 or a negative
  * errno. */
-int maria_start_option_validation(struct data_context *d, const char *job);
+[[nodiscard]] int maria_start_option_validation(struct data_context *d, const char *job);
 /* Returns the result of the background validation, in the same way as maria_validate_options(). */
 bool maria_option_validation_passed(const struct data_context *d, char why[static DATA_TEXT_SIZE]);
 /* Starts a job in d->side_job that prints a checksum of all options, including those in included files.
  * Returns 0 or a negative errno. */
-int maria_start_option_checksum(struct data_context *d, const char *job);
+[[nodiscard]] int maria_start_option_checksum(struct data_context *d, const char *job);
 
 /* In MARIA_PRIVATE_DIR; the release series of the server that has last used the data, such as "8.0". */
 #define MARIA_SERIES_FILE "series"

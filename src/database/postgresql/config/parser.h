@@ -55,4 +55,4 @@ void pg_conf_print_setting(FILE *to, const char *name, const char *value);
 char *pg_conf_load_text(const char *path);
 /* Writes the file unless it already has this text. Returns 1 if it was written, 0 if it is unchanged, or a
  * negative errno. */
-int pg_conf_write_if_changed(const char *path, const char *text);
+[[nodiscard]] int pg_conf_write_if_changed(const char *path, const char *text);

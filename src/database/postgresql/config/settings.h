@@ -89,7 +89,7 @@ char *pg_hba_path(const struct data_context *d, char to[static PG_PATH_SIZE]);
 char *pg_hba_generate(const struct data_context *d, struct pg_hba_findings *ret_notes);
 /* Writes haven_hba.conf, the server's generated client authentication file. Returns 1 if it was written, 0 if
  * it is unchanged, or a negative errno. */
-int pg_hba_write(const struct data_context *d);
+[[nodiscard]] int pg_hba_write(const struct data_context *d);
 /* A positive result of pg_hba_write(): another program had changed the generated file. */
 #define PG_HBA_RESTORED 2
 /* Maps a line number in `text`, the contents of the generated haven_hba.conf, to the line in the user's

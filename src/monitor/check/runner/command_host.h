@@ -55,4 +55,4 @@ struct command_status {
 
 /* Forks haven-commands, the process that starts the programs of command checks. Returns the socket for
  * sending requests to it, or a negative errno. */
-int command_host_start(bool as_users);
+[[nodiscard]] int command_host_start(bool as_users);

@@ -26,7 +26,7 @@ struct dns_loop {
 
 /* Opens a c-ares channel. `options` and `mask` are as for ares_init_options(3), except that this function
  * sets `sock_state_cb`. Returns 0 or a negative errno. dns_loop_close() must be called in either case. */
-int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
+[[nodiscard]] int dns_loop_open(struct dns_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
                   dns_loop_processed_fn *on_turn, void *user);
 /* Sets the timer for the next timeout of c-ares. Call this after starting queries, and from the
  * `on_processed` callback unless that closes the channel. */
@@ -39,4 +39,4 @@ void dns_loop_wake(struct dns_loop *l, span delay);
 void dns_loop_close(struct dns_loop *l, uv_close_cb on_closed, void *owner);
 
 /* Converts the status of a c-ares setup function to 0 or a negative errno. */
-int dns_loop_status_to_errno(int status);
+[[nodiscard]] int dns_loop_status_to_errno(int status);

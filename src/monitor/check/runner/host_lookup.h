@@ -30,4 +30,4 @@ struct lookup_ops {
 
 /* Finds the resolver, and loads its shared object if necessary. Returns 0, or logs the cause and returns a
  * negative errno. */
-int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_ops);
+[[nodiscard]] int lookup_load_resolver(const char *object_dir, const struct lookup_ops **ret_ops);

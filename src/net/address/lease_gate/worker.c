@@ -78,7 +78,7 @@ static int attach_at_front(struct gate_worker *g, struct gate_worker_link *link,
 
         if (old >= 0) {
                 if (g->tcx_only)
-                        gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
+                        (void)gate_hook_attach_clsact(&g->requests, link->ifindex, g->instance, g->program);
                 link->cleaned_up = false;
                 r = tcx_detach(link->ifindex, direction, old);
                 close(old);

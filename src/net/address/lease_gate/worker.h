@@ -13,7 +13,7 @@ struct gate_worker;
 /* Starts the thread that attaches the lease filter. The descriptors in `program` are duplicated; they may be
  * -1 if the thread is only to detach the filter. Without `tcx_only`, the filter stays in clsact, and is added
  * to TCX only where other software uses TCX. Returns 0 or a negative errno. */
-int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
+[[nodiscard]] int gate_worker_new(uint32_t instance, const int program[static GATE_DIRECTIONS], bool tcx_only,
                     struct gate_worker **ret_worker);
 /* Stops the thread, and waits until it has finished with its current interface. Attached programs stay in the
  * kernel. Accepts NULL. */

@@ -30,14 +30,14 @@ struct neighbor_interface {
 
 /* Opens the packet socket through which all endpoints send. Returns the descriptor or a negative errno. Close
  * it after the last endpoint has been freed. */
-int neighbor_open_send_socket(void);
+[[nodiscard]] int neighbor_open_send_socket(void);
 
 struct neighbor_listener;
 
 /* Creates the ARP or NDP endpoint for `ip` on one interface, initially with NEIGHBOR_LISTEN_NONE. `sender` is
  * the shared sending socket. `all` points to the process's list of receiving sockets, which starts as NULL.
  * Both must outlive the endpoint. Returns 0 or a negative errno. */
-int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
+[[nodiscard]] int neighbor_endpoint_new(uv_loop_t *loop, int sender, struct neighbor_listener **all,
                           const struct neighbor_interface *place, const struct ip *ip,
                           neighbor_event_fn *on_heard, void *user, struct neighbor_endpoint **ret_endpoint);
 /* Frees the endpoint, after which `on_heard` is not called again. Accepts NULL. */

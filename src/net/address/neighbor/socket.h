@@ -20,10 +20,10 @@ struct neighbor_packet {
 
 /* Returns a non-blocking socket for the interface's ARP or NDP packets, or a negative errno. The socket
  * receives nothing until the caller replaces its initial drop-all filter. */
-int neighbor_socket_open(sa_family_t family, unsigned ifindex);
+[[nodiscard]] int neighbor_socket_open(sa_family_t family, unsigned ifindex);
 /* Receives one packet. Returns 1 if it was stored in `*ret_packet`, 0 if it is invalid or irrelevant, or a
  * negative errno. -EAGAIN means that no packet is waiting. */
-int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_packet);
+[[nodiscard]] int neighbor_socket_receive(int fd, sa_family_t family, struct neighbor_packet *ret_packet);
 
 /* Socket filters (classic BPF, see socket(7)) that let only the ARP and neighbor discovery packets about
  * virtual IPs reach haven-core. */
@@ -45,5 +45,5 @@ uint32_t socket_filter_address_key(const struct ip *ip);
 /* Replaces the filter of `fd`. The new filter passes claims to an address in `claimed`, and all packets that
  * ask for or are sent to an address in `asking`. `claimed` must include `asking`. The packets on `fd` must
  * begin with the ARP header (AF_INET) or the ICMPv6 header. Returns 0 or a negative errno. */
-int socket_filter_attach(int fd, sa_family_t family, const struct filter_address_set *claimed,
+[[nodiscard]] int socket_filter_attach(int fd, sa_family_t family, const struct filter_address_set *claimed,
                          const struct filter_address_set *asking);

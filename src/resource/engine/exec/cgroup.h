@@ -20,7 +20,7 @@ void resource_cgroup_path(const char *root, const char *group, const char *resou
                           char path[static CGROUP_PATH_SIZE]);
 /* Creates the cgroup and its parent. An existing cgroup is recreated if it is empty. `path` must not be "".
  * Returns 0 or a negative errno. */
-int resource_cgroup_create(const char *path);
+[[nodiscard]] int resource_cgroup_create(const char *path);
 /* Removes the cgroup if it is empty, and then its parent if that is empty too. */
 void resource_cgroup_remove(const char *path);
 /* Returns true if the process is a direct member of the cgroup. */
@@ -34,7 +34,7 @@ pid_t resource_cgroup_first_member(const char *path);
 int resource_cgroup_kill(const char *path);
 /* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it
  * returns to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
-int resource_cgroup_freeze(const char *path, bool frozen);
+[[nodiscard]] int resource_cgroup_freeze(const char *path, bool frozen);
 /* These two functions return the reason why freezing is impossible on this machine, or NULL if it is
  * possible. The first applies to processes below haven's cgroup `root`, the second to systemd units. */
 const char *resource_cgroup_freeze_blocker(const char *root);

@@ -43,7 +43,7 @@ void group_refresh_stray_note(struct resource_group *g);
 void resource_group_teardown(struct resource_group *g);
 /* Applies a reloaded configuration. Changed resources are replaced in place, and the resources after them are
  * restarted (reload.c). Returns 0, or a negative errno if nothing was changed because of an error. */
-int resource_group_reload(struct resource_group *g, const struct config_group *config);
+[[nodiscard]] int resource_group_reload(struct resource_group *g, const struct config_group *config);
 
 /* Returns the state that the status shows for a resource that is being migrated, or NULL. */
 const char *resource_group_migration_state(const struct resource_group *g);

@@ -18,11 +18,11 @@
 struct bgp_announcement;
 
 /* Begins to watch the routing daemon for `r`. Returns 0 or a negative errno. */
-int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_announcement);
+[[nodiscard]] int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_announcement);
 /* Frees `b`, which may be NULL. */
 void bgp_announcement_free(struct bgp_announcement *b);
 /* Applies the reloaded settings. Returns 0 or a negative errno. */
-int bgp_announcement_reconfigure(struct bgp_announcement *b, const struct config_bgp *config);
+[[nodiscard]] int bgp_announcement_reconfigure(struct bgp_announcement *b, const struct config_bgp *config);
 /* Records that the routing daemon should now announce the address with this MED (multi-exit discriminator). 0
  * means that no announcement is expected. */
 void bgp_announcement_expect_med(struct bgp_announcement *b, uint32_t med);

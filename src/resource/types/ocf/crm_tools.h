@@ -16,7 +16,7 @@ struct crm_tools;
 
 /* Sets up the emulated Pacemaker tools (crm_attribute and others) and their socket in world->crm_tools,
  * unless that has already been done. Returns 0 or a negative errno. */
-int crm_tools_open(struct resource_context *world);
+[[nodiscard]] int crm_tools_open(struct resource_context *world);
 /* Returns the directory of the emulated Pacemaker tools, for the PATH of the resource's OCF agent. Creates
  * the tools if necessary. Returns NULL if the agent is one of haven's own, or if the tools are unavailable;
  * most agents work without them. */

@@ -21,10 +21,10 @@ struct join_undo_log {
 
 /* Installs a file, and records the change in `undo`. Returns 0 or a negative errno; on failure, the file is
  * unchanged. */
-int join_install_file(struct join_undo_log *undo, const char *path, const void *bytes, size_t n,
+[[nodiscard]] int join_install_file(struct join_undo_log *undo, const char *path, const void *bytes, size_t n,
                       unsigned mode);
 /* Moves the file at `path` away to its backup name, and installs nothing in its place. A missing file is not
  * an error. Returns 0 or a negative errno. */
-int join_move_to_backup(struct join_undo_log *undo, const char *path);
+[[nodiscard]] int join_move_to_backup(struct join_undo_log *undo, const char *path);
 /* Undoes all changes that `undo` records, in reverse order. */
 void join_undo_install(struct join_undo_log *undo);

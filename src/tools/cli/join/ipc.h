@@ -57,9 +57,9 @@ struct join_message {
 int join_ipc_send(int fd, enum join_message_type kind, const void *bytes, size_t n);
 int join_ipc_send_text(int fd, enum join_message_type kind, const char *text);
 /* Waits for the next message. Returns 0, -ENODATA if the peer has exited, or another negative errno. */
-int join_ipc_receive(int fd, struct join_message *ret_message);
+[[nodiscard]] int join_ipc_receive(int fd, struct join_message *ret_message);
 
 /* Read or write exactly `n` bytes before the deadline `until`. Return 0, -ETIMEDOUT, -ENODATA if the peer has
  * closed the connection, or another negative errno. The descriptor need not be non-blocking. */
-int join_read_exact(int fd, void *bytes, size_t n, instant until);
+[[nodiscard]] int join_read_exact(int fd, void *bytes, size_t n, instant until);
 int join_write_all(int fd, const void *bytes, size_t n, instant until);

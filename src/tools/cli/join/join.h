@@ -22,7 +22,7 @@ enum cli_status join_invite(const struct arguments *a, const struct join_offer *
 /* Starts haven-join, which exits when the calling process does. `listening` is a listening socket that the
  * helper inherits as descriptor 4, or -1 if there is none. Returns the caller's end of a socket pair that is
  * connected to the helper, or a negative errno. */
-int join_start_helper(char *const *argv, int listening, pid_t *ret_pid);
+[[nodiscard]] int join_start_helper(char *const *argv, int listening, pid_t *ret_pid);
 /* Closes the socket to haven-join, and waits until the helper has exited. */
 void join_stop_helper(int fd, pid_t pid);
 

@@ -19,4 +19,4 @@ const char *web_account_find_by_token(const char *token);
  * a negative errno; -EAGAIN means that too many verifications are in progress. The child process itself logs
  * a failed login, with the address `client`, so the failure is logged even if the client disconnects before
  * the answer. */
-int web_start_password_check(const char *name, const char *password, const char *client);
+[[nodiscard]] int web_start_password_check(const char *name, const char *password, const char *client);

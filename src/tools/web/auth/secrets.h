@@ -21,8 +21,8 @@ struct secret_update {
 /* Starts the root helper process that reads the TLS certificate, its key and the users file. The helper exits
  * when the returned descriptor is closed. The descriptor is readable when a file has changed; every file is
  * also sent once at the start. Entries of `path` may be NULL. Returns a negative errno on failure. */
-int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT]);
+[[nodiscard]] int web_secrets_start_helper(const char *const path[static SECRET_FILE_COUNT]);
 /* Receives the contents of the next changed certificate, key or users file from the root helper process,
  * without blocking. Returns the size of its text, -EAGAIN if there is none, or another negative errno if the
  * helper has exited. */
-int web_secrets_receive(int fd, struct secret_update *ret_news);
+[[nodiscard]] int web_secrets_receive(int fd, struct secret_update *ret_news);

@@ -412,7 +412,7 @@ static int parent_of(int pid)
         int parent = 0;
 
         snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-        file_read(path, text, sizeof(text) - 1);
+        (void)file_read(path, text, sizeof(text) - 1);
         end = strrchr(text, ')');
         return end != NULL && sscanf(end, ") %*c %d", &parent) == 1 ? parent : 0;
 }

@@ -403,7 +403,7 @@ static void alarm_requires_unresponsive_neighbors(void **state)
         address_acquire(lab->address, false, in_s(60));
         assert_false(awaited(lab, ADDRESS_EV_UNVERIFIED, 1, 3300));
         assert_non_null(strstr(address_status_text(lab->address), "no other host is known on the subnet"));
-        address_release(lab->address);
+        (void)address_release(lab->address);
         address_free(lab->address);
         struct ip silent;
         assert_int_equal(ip_parse("10.9.0.2", &silent), 0);

@@ -69,7 +69,7 @@ static void measure(const char *text)
                 if (proofs)
                         proof[proven++] = (double)(ns() - start) / 1e3;
                 start = ns();
-                address_release(address);
+                (void)address_release(address);
                 release[i] = (double)(ns() - start) / 1e3;
         }
         printf("%s\n", text);
@@ -128,7 +128,7 @@ static void run(struct vip_manager *t, const char *text)
         printf("  CPU per idle minute: %.1f ms held and renewed each 100 ms, %.1f ms the loop's timer "
                "alone\n",
                held, bare);
-        address_release(address);
+        (void)address_release(address);
         address_free(address);
 }
 

@@ -51,7 +51,7 @@ static void write_epoch(const char *name, struct epoch e)
         char text[DATA_EPOCH_TEXT_SIZE];
 
         data_epoch_format(e, text);
-        file_replace(path_of(name), text, strlen(text), 0644);
+        (void)file_replace(path_of(name), text, strlen(text), 0644);
 }
 
 static void note(const char *what)
